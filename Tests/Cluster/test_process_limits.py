@@ -29,7 +29,8 @@ def group():
 
 
 def check(group, *settings):
-    report = json.loads(subprocess.check_output([*group.inside, BINARY, "config", "check", "--json", *(f"--set={each}" for each in settings)]))
+    options = [f"--set={each}" for each in settings]
+    report = json.loads(subprocess.check_output([*group.inside, BINARY, "config", "check", "--json", *options]))
     return {each["key"]: each for each in report["values"]}, " ".join(report["warnings"])
 
 

@@ -93,8 +93,18 @@ def test_a_mirror_gives_its_copy_enough_racks(tmp_path):
     with site(tmp_path / "source") as source, Zones(tmp_path, "ab", {"min.insync.racks": 2, "default.replication.factor": 1}) as cluster:
         create(source, "t")
         write(source, "t", "abc")
-        assert_copied(Mirror(source, cluster).create("t"), "t")
-        assert sorted(cluster.partitions("t")[0]["replicas"]) == [1, 2]
+        mirror = Mirror(source, cluster).create("t", "--config", "leader.racks=b")
+        assert_copied(mirror, "t")
+        assert sorted(cluster.partitions("t")[0]["replicas"]) == [1, 2] and cluster.partitions("t")[0]["leader"] == 2
+        mirror.promote()
+        write(cluster, "t", "d")
+        back = Mirror(cluster, source).create("t")
+        back.run("reverse")
+        assert_copied(back, "t")
+        back.promote()
+        write(source, "t", "e")
+        mirror.run("reverse")
+        assert_copied(mirror, "t")
 
 
 def test_a_changed_rack_must_be_confirmed(tmp_path):

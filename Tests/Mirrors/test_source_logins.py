@@ -19,7 +19,8 @@ from vendors import MSK, url_of
 KEYS = {"AWS_ACCESS_KEY_ID": "AKIDEXAMPLE", "AWS_SECRET_ACCESS_KEY": "a/secret+key"}
 # No test may ask an instance for credentials.
 AWS = {name: "" for name in os.environ if name.startswith("AWS_")} | KEYS | {
-    "AWS_REGION": "eu-north-1", "AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": os.devnull, "AWS_SHARED_CREDENTIALS_FILE": os.devnull,
+    "AWS_REGION": "eu-north-1", "AWS_EC2_METADATA_DISABLED": "true",
+    "AWS_CONFIG_FILE": os.devnull, "AWS_SHARED_CREDENTIALS_FILE": os.devnull,
 }
 IAM = "sasl.mechanism=AWS_MSK_IAM\nsasl.jaas.config=software.amazon.msk.auth.iam.IAMLoginModule required;\n"
 OAUTH = """sasl.mechanism=OAUTHBEARER
@@ -37,7 +38,7 @@ def agrees_with_aws(url, session_token=None):
 
     now = datetime.datetime.strptime(parts(url)[1]["X-Amz-Date"][0], "%Y%m%dT%H%M%SZ")
     with CLOCK, mock.patch("botocore.auth.get_current_datetime", return_value=now):
-        token, _ = getattr(MSKAuthTokenProvider, "__construct_auth_token")("eu-north-1", Credentials(*KEYS.values(), session_token))  # noqa: B009
+        token, _ = MSKAuthTokenProvider.__construct_auth_token("eu-north-1", Credentials(*KEYS.values(), session_token))
     return parts(url_of(token)) == parts(url)
 
 
@@ -62,7 +63,8 @@ def test_a_command_logs_in_to_msk(source, tmp_path, text, token):
         return apus("consume", "t", "--from-beginning", "--exit-at-end", *options, environment=environment, check=False)
 
     with MSK(source, lambda url: agrees_with_aws(url, token)) as msk:
-        assert consume(text).stdout[:2] == "a\n"
+        done = consume(text)
+        assert done.stdout[:2] == "a\n", done.stderr
         assert consume(text, AWS_SECRET_ACCESS_KEY="other").returncode == 1
         assert "no credentials" in consume(text, **dict.fromkeys(KEYS, "")).stderr
         assert 'profile "prod" is not found' in consume(text.replace(";", ' awsProfileName="prod";')).stderr
@@ -89,7 +91,8 @@ def test_a_referenced_password_is_not_stored_and_can_change(source, tmp_path):
     provider = {"config.providers": "mirror", f"{prefix}.class": "org.apache.kafka.common.config.provider.DirectoryConfigProvider"}
 
     def login(directory):
-        return ["--source-config", properties(tmp_path, f"sasl.mechanism=PLAIN\nsasl.username=admin\nsasl.password=${{mirror:{directory}:password}}")]
+        text = f"sasl.mechanism=PLAIN\nsasl.username=admin\nsasl.password=${{mirror:{directory}:password}}"
+        return ["--source-config", properties(tmp_path, text)]
 
     def refusal(directory):
         return mirror.run("create", "--source", source.bootstrap, "--topics", "t", *login(directory), check=False).stderr

@@ -26,7 +26,8 @@ def mirror(tmp_path):
 @pytest.fixture
 def secure(tmp_path):
     options = {"settings": SMALL, "protocol": "SASL_PLAINTEXT"}
-    with SecureCluster(tmp_path / "a", **options) as source, SecureCluster(tmp_path / "b", **options) as copy:
+    lenient = options | {"settings": SMALL | {"allow.everyone.if.no.acl.found": "true"}}
+    with SecureCluster(tmp_path / "a", **options) as source, SecureCluster(tmp_path / "b", **lenient) as copy:
         yield Mirror(source, copy)
 
 
@@ -107,7 +108,7 @@ def test_start_offsets_are_compared(mirror):
         assert_copied(mirror, "t")
         mirror.run("alter", "--config", "retention.ms=1d")
         wait_until(lambda: ranges(mirror.copy, "t") == [(2, 2)], "the copy's own retention applies")
-        assert mirror.run("verify", check=False).returncode == 2
+        assert mirror.run("verify", check=False).returncode == 2 and "has lost offsets" in mirror.run("status").stdout
         refused = mirror.promote(check=False)
         assert refused.returncode == 1 and "0 to 1 of partition 0" in refused.stderr
         mirror.promote("--accept", "records")
@@ -128,6 +129,31 @@ def test_an_override_outlasts_the_sources_changes(mirror):
     mirror.run("alter", "--config", "retention.ms=")
     wait_until(lambda: configs(mirror.copy, "t")["retention.ms"] == "7200000", "the source's value returns")
     assert_copied(mirror, "t")
+
+
+def test_an_override_shortens_no_reversed_topic(tmp_path):
+    with site(tmp_path / "a", **EAGER) as first, site(tmp_path / "b") as second:
+        create(first, "t", "retention.ms=-1")
+        write_dated(first, "t", [1, 2])
+        Mirror(first, second).create("t").promote()
+        second.apus("topic", "alter", "t", "--config", "retention.ms=2d")
+        back = Mirror(second, first).create("t", "--config", "retention.ms=1d", "--config", "segment.ms=99999")
+        back.run("reverse")
+        wait_until(lambda: configs(first, "t")["segment.ms"] == "99999", "the other override applies")
+        back.run("alter", "--config", "retention.ms=", "--config", "segment.ms=")
+        wait_until(lambda: configs(first, "t")["segment.ms"] != "99999", "both end")
+        assert configs(first, "t")["retention.ms"] == "-1"
+        assert_copied(back, "t")
+
+
+def test_a_topic_that_cannot_be_created_fails_every_check(mirror):
+    create(mirror.source, "t")
+    create(mirror.source, "table", "min.compaction.lag.ms=100")
+    override = ["--config", "max.compaction.lag.ms=10"]
+    preview = mirror.run("create", "--source", mirror.source.bootstrap, "--topics", ".*", *override, "--preview", check=False)
+    assert preview.returncode == 2 and "blocked table" in " ".join(preview.stdout.split()) and "--config sets" in preview.stdout
+    wait_for_gaps(mirror.create(".*", *override), "nothing was copied from table")
+    assert mirror.run("verify", check=False).returncode == 2 and "--accept records" in mirror.promote(check=False).stderr
 
 
 def test_no_topic_is_left_out_in_silence(mirror):
@@ -172,6 +198,9 @@ def test_a_denial_for_a_role_widens_nothing(secure):
     def may_write(topic):
         return secure.copy.apus("produce", topic, input="a\n", user="bob", check=False).returncode == 0
 
+    create(secure.source, "payments")
+    prefix = ["--topic", "pay", "--resource-pattern-type", "prefixed"]
+    secure.source.apus("acl", "add", "--allow-principal", "User:alice", "--operation", "write", *prefix)
     for topic in "payroll", "news":
         create(secure.source, topic)
         secure.source.apus("acl", "add", "--allow-principal", "User:*", "--operation", "write", "--topic", topic)
@@ -181,7 +210,7 @@ def test_a_denial_for_a_role_widens_nothing(secure):
         secure.source.apus("acl", "add", "--deny-principal", "RedpandaRole:contractors", "--operation", "all", "--topic", "payroll")
         wait_for_gaps(secure, "DENY RedpandaRole:contractors", "ALLOW User:*")
         secure.promote("--accept", "acls,users")
-    assert (may_write("payroll"), may_write("news")) == (False, True)
+    assert (may_write("payroll"), may_write("payments"), may_write("news")) == (False, False, True)
 
 
 def test_the_preview_names_missing_rights_and_a_denied_group_stops_no_other(secure):
@@ -197,8 +226,10 @@ def test_the_preview_names_missing_rights_and_a_denied_group_stops_no_other(secu
     done = secure.run("create", "--source", source.bootstrap, "--topics", "t|closed", *login, "--acls", "--preview", check=False)
     text = " ".join(done.stdout.split())
     for line in [
-        "records copied t: 1 partition", "records excluded other", "closed: the mirror's user lacks READ; the mirror's user lacks DESCRIBE_CONFIGS",
-        "copied open", "blocked hidden: the mirror's user lacks DESCRIBE", "acls copied ALLOW User:alice", "DESCRIBE_CONFIGS on the source cluster",
+        "records copied t: 1 partition", "records excluded other",
+        "closed: the mirror's user lacks READ; the mirror's user lacks DESCRIBE_CONFIGS",
+        "copied open", "blocked hidden: the mirror's user lacks DESCRIBE", "acls copied ALLOW User:alice",
+        "DESCRIBE_CONFIGS on the source cluster",
     ]:
         assert line in text
     assert done.returncode == 2 and secure.copy.apus("topic", "list").stdout == "" and "alice" not in secure.copy.apus("acl", "list").stdout

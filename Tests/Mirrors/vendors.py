@@ -45,7 +45,7 @@ class Vendor(FrameRelay):
     def edit_versions(self, response):
         response.api_keys = [each for each in response.api_keys if each.api_key <= self.last_api]
         for each in response.api_keys:
-            each.max_version = self.versions.get(each.api_key, each.max_version)
+            each.max_version = (self.versions | {API_VERSIONS: 3}).get(each.api_key, each.max_version)
 
     def edit_metadata(self, response):
         response.cluster_id = self.cluster_id or response.cluster_id
@@ -64,7 +64,8 @@ class Vendor(FrameRelay):
 class Kafka24(Vendor):
     last_api = 47
     versions = {
-        FETCH: 11, LIST_OFFSETS: 5, METADATA: 9, OFFSET_FETCH: 6, FIND_COORDINATOR: 3, LIST_GROUPS: 3, DESCRIBE_ACLS: 1, DESCRIBE_CONFIGS: 2,
+        FETCH: 11, LIST_OFFSETS: 5, METADATA: 9, OFFSET_FETCH: 6, FIND_COORDINATOR: 3, LIST_GROUPS: 3,
+        DESCRIBE_ACLS: 1, DESCRIBE_CONFIGS: 2,
     }
     configs = {"message.timestamp.after.max.ms": None, "message.timestamp.before.max.ms": None, "max.message.bytes": "1000012"}
     overrides = {"message.format.version": "2.4-IV1", "message.timestamp.difference.max.ms": "86400000"}
@@ -119,6 +120,9 @@ class MSK(Vendor):
 
     def pass_on(self, request):
         key, version = struct.unpack_from(">hh", request, 4)
+        # Before a login, a broker answers only one such request that it understands.
+        if key == API_VERSIONS and version > 3:
+            return request[:6] + struct.pack(">h", 999) + request[8:]
         if not (kind := {17: sasl.SaslHandshakeRequest, 36: sasl.SaslAuthenticateRequest}.get(key)):
             return request
         message = kind.decode(request, version=version, header=True, framed=True)

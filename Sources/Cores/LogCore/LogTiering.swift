@@ -32,6 +32,7 @@ extension LogConfig {
     var config: LogConfig = self
     let tiering: LogTiering? = self.tiering?.copies == true ? self.tiering : nil
     (config.retentionBytes, config.retentionAge) = (tiering?.localBytes, tiering?.localAge)
+    config.retainsFromArrival = false
     return config
   }
 }

@@ -10,8 +10,9 @@ public struct AclPlan: Sendable {
   public private(set) var gaps: [StateGap] = []
 
   public init(_ scope: MirrorScope, source all: [AclBinding], of product: SourceProduct, image: MetadataImage) {
-    let foreign: ForeignAcls = ForeignAcls(scope.settings.copiesAcls ? all.filter { scope.concerns($0.pattern) } : [], of: product)
-    let source: [AclBinding] = all.filter { !foreign.withheld.contains($0) }
+    // All of them: a copied wildcard also covers the topics of other mirrors, and those that come later.
+    let foreign: ForeignAcls = ForeignAcls(scope.settings.copiesAcls ? all : [], of: product)
+    let source: [AclBinding] = all.map(foreign.copy)
     let present: Set<AclBinding> = Set(source)
     let missing: [AclBinding] = source.filter { scope.concerns($0.pattern) && !image.acls.contains($0) }
     let surplus: [AclIndex.Entry] = image.acls.matching(AclFilter()).filter { !present.contains($0.binding) }
@@ -24,14 +25,18 @@ public struct AclPlan: Sendable {
     }
     (self.added, self.removed) = (Array(added.prefix(1_000)), removed.prefix(1_000).map { $0.id })
 
-    self.note(foreign.rules, "these match nobody here, so write them for single users")
-    self.note(foreign.withheld.filter { !image.acls.contains($0) }, "not copied, because they would admit those whom such a DENY keeps out")
+    let withheld: [AclBinding] = foreign.withheld.filter { scope.concerns($0.pattern) }
+    self.note(foreign.rules.filter { scope.concerns($0.pattern) }, "these match nobody here, so write them for single users")
+    self.note(withheld.filter { !image.acls.contains($0) }, "withheld, because the source limits them with a DENY for a role or group")
+    self.note(withheld.filter { image.acls.contains($0) }, "these admit users here whom the source denies by role or group")
     let cause: String = scope.settings.copiesAcls ? "they also concern promoted topics" : "the mirror lacks --acls"
     self.note(missing.filter { !scope.follows($0.pattern) }, "only the source has these, and \(cause)")
     let revoked: [AclIndex.Entry] = surplus.filter {
       scope.link.hasCopied($0) ? !scope.follows($0.binding.pattern) : scope.hasReversedTopics
     }
-    self.note(revoked.map { $0.binding }.filter { scope.concerns($0.pattern) }, "the source does not have these, and they stay here")
+    self.note(
+      revoked.map { $0.binding }.filter { scope.concerns($0.pattern) && !foreign.withheld.contains($0) },
+      "the source does not have these, and they stay here")
   }
 
   private mutating func note(_ acls: [AclBinding], _ cause: String) {

@@ -14,10 +14,11 @@ public enum RecordGaps {
     return StateGap(.records, detail, topic: topic.name)
   }
 
-  /// For a mirror that is paused, and so creates no topics.
-  public static func topics(of plan: TopicPlan, image: MetadataImage) -> StateGap? {
-    let missing: [String] = plan.followed.filter { image.topicID($0) == nil }
-    return missing.isEmpty ? nil : StateGap(.records, "the mirror is paused, and nothing was copied from \(TopicPlan.list(missing))")
+  /// For a mirror that is paused, or that has failed to create some topics.
+  public static func topics(of plan: TopicPlan, image: MetadataImage, isPaused: Bool = true) -> StateGap? {
+    let missing: [String] = (plan.followed + plan.failed).filter { image.topicID($0) == nil }
+    let cause: String = isPaused ? "the mirror is paused" : "the mirror has a problem"
+    return missing.isEmpty ? nil : StateGap(.records, "\(cause), and nothing was copied from \(TopicPlan.list(missing))")
   }
 
   /// One for each compacted topic that has copied the source's gaps, and perhaps not yet the records that caused them.

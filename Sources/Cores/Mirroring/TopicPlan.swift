@@ -29,6 +29,8 @@ public struct TopicPlan: Sendable {
   public private(set) var deleted: [String] = []
   /// They match the patterns, but their names are reserved. Kafka's own are not listed.
   public private(set) var reserved: [String] = []
+  /// New topics that the source lists with an error.
+  public private(set) var failed: [String] = []
   /// Some topic is not being copied, so the plan depends on the origins.
   public private(set) var needsOrigins: Bool = false
 
@@ -63,8 +65,8 @@ public struct TopicPlan: Sendable {
         if origin.isPromoted, !isOwn { waiting.append(name) }
       }
     }
-    let failed: [String] = source.failedTopics.keys.filter { image.topicID($0) == nil && settings.includes(topic: $0) }.sorted()
-    self.note(failed, "the source describes it with \(failed.first.flatMap { source.failedTopics[$0] } ?? ErrorCode.none)")
+    self.failed = source.failedTopics.keys.filter { image.topicID($0) == nil && settings.includes(topic: $0) }.sorted()
+    self.note(self.failed, "the source describes it with \(self.failed.first.flatMap { source.failedTopics[$0] } ?? ErrorCode.none)")
     self.note(conflicts, "a topic of that name exists here. Delete it here, or exclude it")
     self.note(waiting, "promoted on the source and still writable here. Run `apus mirror reverse \(link.name)`")
     if self.followed.isEmpty, !self.needsOrigins, image.mirrors.topics(of: link.id).isEmpty {

@@ -31,6 +31,10 @@ package struct ConfigCheck {
     self.warnings += AdvertisedListeners(config.broker, bound: [], hostName: { Process.resolvableHostName }).warnings
     self.clusterID = clusterID.map { ($0, "--cluster-id") } ?? config.container.clusterID
     self.checkDirectories(config)
+    let racks: [String] = configList(config.settings[Keys.cluster.racks] ?? "").filter { !$0.isEmpty }
+    if let rack = config.settings[Keys.node.brokerRack], config.broker.cluster.isBroker, !racks.isEmpty, !racks.contains(trimmed(rack)) {
+      self.warnings.append("\(Keys.cluster.racks.name) does not list the rack \(rack), so a new broker would be refused")
+    }
     let collector = WarningCollector()
     defer { self.warnings += collector.store.lines.withLock { $0 } }
     let security: NodeSecurity = try NodeSecurity(config, log: Logger(label: "apus") { _ in collector })

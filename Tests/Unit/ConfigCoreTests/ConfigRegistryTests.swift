@@ -10,7 +10,7 @@ import Testing
 
   /// Kafka 4.2 has 33 topic configs; eight are ours.
   @Test func theNumberOfKeys() {
-    #expect(ConfigRegistry.topicConfigs.count == 43)
+    #expect(ConfigRegistry.topicConfigs.count == 44)
     #expect(ConfigRegistry.brokerConfigs.count > 390)
   }
 
@@ -41,10 +41,11 @@ import Testing
   /// Every config that a topic can be given over the broker's has its broker config, but for those that concern replicas and tiers.
   @Test func topicsWithoutSynonyms() {
     let alone = ConfigRegistry.topicConfigs.map(\.name).filter { ConfigRegistry.synonyms(ofTopicConfig: $0).isEmpty }
-    #expect(alone == [
-      "follower.replication.throttled.replicas", "leader.replication.throttled.replicas", "remote.log.copy.disable",
-      "remote.log.delete.on.disable", "remote.storage.enable",
-    ])
+    #expect(
+      alone == [
+        "follower.replication.throttled.replicas", "leader.replication.throttled.replicas", "remote.log.copy.disable",
+        "remote.log.delete.on.disable", "remote.storage.enable", "retention.from.arrival",
+      ])
   }
 
   @Test(arguments: [

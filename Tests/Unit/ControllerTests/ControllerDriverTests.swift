@@ -116,10 +116,10 @@ import Testing
     let first = node.controller.quorum.logEndOffset
     let journal = node.journal
     node.controller.registerOwn(registration(incarnation: 2)) { journal.note("register \((try? $0.get()) != nil)") }
-    #expect(node.controller.quorum.logEndOffset == first + 1_000)
+    #expect(node.controller.quorum.logEndOffset == first + 500)
     node.environment.runAll()
-    let counts = try LoneController.batches(on: node.environment.disk).suffix(13).map(\.header.recordCount)
-    #expect(counts == Array(repeating: 1_000, count: 12) + [1])
+    let counts = try LoneController.batches(on: node.environment.disk).suffix(25).map(\.header.recordCount)
+    #expect(counts == Array(repeating: 500, count: 24) + [1])
     #expect(node.journal.entries.suffix(2) == ["image \(first + 12_000)", "register true"])
     #expect(node.controller.image.broker(NodeID(1))?.epoch == BrokerEpoch(first.rawValue))
     #expect(node.controller.image.broker(NodeID(1))?.incarnationID == KafkaUUID(high: 1, low: 2))

@@ -397,7 +397,7 @@ import Testing
     let epoch = try #require(harness.image.broker(NodeID(1))?.epoch)
     let decision = try FenceBroker(nodeID: NodeID(1), epoch: epoch).decide(on: harness.machine, nextOffset: harness.nextOffset)
     let records = harness.allRecords(of: decision)
-    #expect(decision.records.count == 1_000 && records.count == 12_002)
+    #expect(decision.records.count == 500 && records.count == 12_002)
     // Whatever of it is written, the next controller can go on.
     harness.commit(Array(records.prefix(10_001)))
     #expect(harness.image.broker(NodeID(1))?.isFenced == false)

@@ -33,6 +33,7 @@ import Testing
     var world = try RackWorld("abb", [self.key: "2"])
     _ = try world.add([1, 2])
     try world.fence(1, 3)
+    #expect(try world.set("cluster.racks", "a,b,A") == nil)
     #expect(throws: ApiError.self) { try world.harness.addBroker(1, incarnation: 2, rack: other) }
     try world.harness.addBroker(3, incarnation: 2, rack: other)
     try world.harness.run(UnregisterBroker(nodeID: NodeID(1)))

@@ -7,6 +7,7 @@ public struct MirrorSecrets: Sendable {
   private var settings: [String: String] = [ConfigProviders.key: "mirror"]
 
   public init(_ config: StaticConfig) {
+    // In any order.
     for (key, setting) in config.settings where key.hasPrefix(Self.prefix) { self.settings[key] = setting.value }
   }
 

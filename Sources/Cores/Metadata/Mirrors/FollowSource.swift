@@ -27,9 +27,6 @@ public struct FollowSourceTopic: ControllerRequest {
     let settings: MirrorSettings = try MirrorSettings(link.configs)
     var records: BoundedRecords = BoundedRecords()
     if settings.isPaused { return Decision([], ()) }
-    if self.configs[Keys.topic.retentionFromArrival.name] != nil {
-      try records.append(contentsOf: try state.upgrade(MirrorVersion.feature, to: 2, for: "Copies that count retention from arrival"))
-    }
     if let topic = state.image.topic(self.name) {
       guard var mirrored = state.image.mirrors[topic.id], mirrored.linkID == link.id, mirrored.state == .copying else {
         return Decision([], ())

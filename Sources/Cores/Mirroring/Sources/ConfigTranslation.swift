@@ -16,10 +16,9 @@ public struct ConfigTranslation: Sendable {
   private static let timestampDifferenceKey: String = "message.timestamp.difference.max.ms"
 
   public private(set) var values: ConfigValues = [:]
-  /// One line for each value that is written differently here.
-  public private(set) var translated: [String] = []
-  /// One line for each value that the copy does not honour.
-  public private(set) var unsupported: [String] = []
+  private var translated: [String] = []
+  /// The key is empty if no override can settle it.
+  private var problems: [(key: String, text: String)] = []
   public let isTiered: Bool
 
   public init(_ configs: [(name: String, value: String, isOverride: Bool)], of product: SourceProduct, mutant: MirrorMutant? = nil) {
@@ -37,13 +36,27 @@ public struct ConfigTranslation: Sendable {
         lacking.append(name)
       }
     }
-    if !lacking.isEmpty { self.unsupported.append("has \(TopicPlan.list(lacking)), which Apus lacks") }
+    if !lacking.isEmpty { self.problems.append(("", "has \(TopicPlan.list(lacking)), which Apus lacks")) }
     if mutant.is(.dropsSourceDefaults) { return }
     self.translateTimestampLimit(configs.first { $0.name == Self.timestampDifferenceKey }?.value)
-    self.keepWhatIsUnknown(policy: configs.first { $0.name == Keys.topic.cleanupPolicy.name }?.value)
+    self.keepWhatIsUnknown(of: product, policy: configs.first { $0.name == Keys.topic.cleanupPolicy.name }?.value)
     guard product == .redpanda, !mutant.is(.expiresByTimestamp) else { return }
     self.values[Keys.topic.retentionFromArrival.name] = "true"
     self.translated.append("\(Keys.topic.retentionFromArrival.name)=true is added")
+  }
+
+  /// One line for each value that the copy does not honour, unless the mirror overrides it.
+  public func unsupported(in mirror: ConfigValues) -> [String] {
+    self.problems.filter { mirror[ConfigOverrides.prefix + $0.key] == nil }.map { $0.text }
+  }
+
+  /// One line for each value that is written differently here, or that the mirror overrides.
+  public func differences(in mirror: ConfigValues) -> [String] {
+    self.translated
+      + ConfigOverrides.entries(in: mirror).map { pair in
+        let name: String = String(pair.name.dropFirst(ConfigOverrides.prefix.count))
+        return "--config sets \(name)=\(pair.value)" + (self.values[name].map { " instead of \($0)" } ?? "")
+      }
   }
 
   /// Redpanda writes -1 for "disabled", has unsigned sizes, and never recompresses.
@@ -64,7 +77,7 @@ public struct ConfigTranslation: Sendable {
   private mutating func take(_ name: String, _ value: String, as own: String) {
     guard TopicConfig.ignoredOverrides([name: own]).isEmpty else {
       if name == Keys.topic.minCompactionLagMs.name { self.values[name] = Self.never }
-      return self.unsupported.append("has \(name)=\(value.prefix(100)), which Apus cannot honour")
+      return self.problems.append((name, "has \(name)=\(value.prefix(100)), which Apus cannot honour"))
     }
     self.values[name] = own
     if own != value { self.translated.append("\(name)=\(value.prefix(100)) becomes \(own)") }
@@ -81,12 +94,20 @@ public struct ConfigTranslation: Sendable {
   }
 
   /// This cluster's defaults could delete what the source keeps.
-  private mutating func keepWhatIsUnknown(policy: String?) {
+  private mutating func keepWhatIsUnknown(of product: SourceProduct, policy: String?) {
     let (policyKey, limits): (String, [String]) = (
       Keys.topic.cleanupPolicy.name, [Keys.topic.retentionMs.name, Keys.topic.retentionBytes.name]
     )
-    let unknown: [String] = ([policyKey] + limits).filter { self.values[$0] == nil }
-    if !unknown.isEmpty { self.unsupported.append("has no known \(TopicPlan.list(unknown)), so the copy sets no limit") }
+    for key in [policyKey] + limits where self.values[key] == nil {
+      self.problems.append((key, "has no known \(key), so the copy sets no limit"))
+    }
+    let lagKey: String = Keys.topic.minCompactionLagMs.name
+    // Redpanda has no such lag where it lists none.
+    if self.values[lagKey] == nil, policy?.contains("compact") == true, product != .redpanda {
+      self.values[lagKey] = Self.never
+      self.problems.append((lagKey, "has no known \(lagKey), so the copy is not compacted"))
+    }
+    if self.values[lagKey] == Self.never { self.values[Keys.topic.maxCompactionLagMs.name] = Self.never }
     if self.values[policyKey] != policy || policy == nil {
       self.values[policyKey] = "delete"
       for key in limits { self.values[key] = "-1" }

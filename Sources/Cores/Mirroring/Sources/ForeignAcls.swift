@@ -11,12 +11,20 @@ struct ForeignAcls {
 
   init(_ source: [AclBinding], of product: SourceProduct, mutant: MirrorMutant? = nil) {
     func isForeign(_ acl: AclBinding) -> Bool {
-      // No account of Confluent Cloud knows itself by its number.
-      acl.principal.type != "User" || acl.host.contains("/") || product == .confluentCloud && Int(acl.principal.name) != nil
+      // No account of Confluent Cloud knows itself by its number, and its pools and groups look like users.
+      let isShared: Bool = Int(acl.principal.name) != nil || ["pool-", "group-"].contains(where: acl.principal.name.hasPrefix)
+      return acl.principal.type != "User" || acl.host.contains("/") || product == .confluentCloud && isShared
     }
     self.rules = source.filter(isForeign)
     let denials: [AclBinding] = mutant.is(.ignoresForeignDenials) ? [] : self.rules.filter { $0.permission == .deny }
     self.withheld = Set(source.filter { acl in acl.permission == .allow && !isForeign(acl) && denials.contains { Self.limits($0, acl) } })
+  }
+
+  /// A withheld rule gets a principal that matches nobody. Without any ACL, `allow.everyone.if.no.acl.found` would open its resources.
+  func copy(of acl: AclBinding) -> AclBinding {
+    var copy: AclBinding = acl
+    if self.withheld.contains(acl) { copy.principal = Principal(type: "Withheld", name: acl.principal.name) }
+    return copy
   }
 
   private static func limits(_ denial: AclBinding, _ grant: AclBinding) -> Bool {

@@ -12,6 +12,7 @@ import Wire
 /// rights from ACLs.
 final class SourceSurvey: Sendable {
   private typealias Done = @Sendable () -> Void
+  private typealias Configs = Result<ConfigTranslation, ApiError>
 
   private let round: TopicFollower
   private let findings: Mutex<[AlterMirrorResponse.Finding]> = Mutex([])
@@ -64,26 +65,55 @@ final class SourceSurvey: Sendable {
     let fetch: FetchRequest = .init(maxWaitMs: 0, minBytes: 0, topics: batch.map { .init(topic: $0, partitions: [beyondEnd]) })
     source.call(fetch, to: node, notAbove: 12) { fetched in
       source.call(SourceMessages.describeConfigs(batch), to: node) { described in
-        do throws(MirrorFault) { try self.note(batch, fetched.get(), described.get()) } catch {
+        do throws(MirrorFault) {
+          let (records, configs): (FetchResponse, [Configs]) = try (
+            fetched.get(), SourceMessages.configs(of: batch, described.get(), self.round.cluster.product)
+          )
+          self.validate(batch, configs) { refusals in
+            self.note(batch, records, configs, refusals: refusals)
+            self.survey(topics: topics.dropFirst(200), done)
+          }
+        } catch {
           for name in topics { self.note(.records, name, .blocked, error.description) }
-          return done()
+          done()
         }
-        self.survey(topics: topics.dropFirst(200), done)
       }
     }
   }
 
-  private func note(_ topics: ArraySlice<String>, _ fetched: FetchResponse, _ described: DescribeConfigsResponse) {
+  /// Asks the controller why it would not create a copy. A broker without CREATE learns nothing.
+  private func validate(_ topics: ArraySlice<String>, _ configs: [Configs], _ done: @escaping @Sendable ([String: String]) -> Void) {
+    var request: CreateTopicsRequest = CreateTopicsRequest(timeoutMs: 5_000, validateOnly: true)
+    for case (let name, .success(let translation)) in zip(topics, configs) {
+      guard let copy = self.round.change(name, translation.values) else { continue }
+      var values: ConfigValues = [:]
+      for config in copy.configs { values[config.name] = config.value }
+      request.topics.append(.init(name: name, numPartitions: 1, replicationFactor: copy.replicationFactor))
+      request.topics[request.topics.count - 1].configs = ConfigOverrides.applied(values).pairs.map { .init(name: $0.name, value: $0.value) }
+    }
+    self.round.context.controller.askController(request, timeout: .seconds(10)) {
+      $0.topics.contains { $0.errorCode == .notController }
+    } answer: { result in
+      var refusals: [String: String] = [:]
+      for topic in (try? result.get())?.topics ?? [] where topic.errorCode != .none && topic.errorCode != .topicAuthorizationFailed {
+        refusals[topic.name] = topic.errorMessage ?? "\(topic.errorCode)"
+      }
+      done(refusals)
+    }
+  }
+
+  private func note(_ topics: ArraySlice<String>, _ fetched: FetchResponse, _ configs: [Configs], refusals: [String: String]) {
     let codes: [String: ErrorCode] = Dictionary(fetched.responses.flatMap { topic in topic.partitions.map { (topic.topic, $0.errorCode) } })
     { $1 }
-    for (name, result) in zip(topics, SourceMessages.configs(of: topics, described, self.round.cluster.product)) {
+    for (name, result) in zip(topics, configs) {
       var obstacles: [String] = codes[name] == .topicAuthorizationFailed ? ["the mirror's user lacks READ"] : []
+      if let refusal = refusals[name] { obstacles.append(refusal) }
       var details: [String] = ["\(self.round.cluster.topics[name]?.leaders.count ?? 0) partition(s)"]
       if codes[name] == nil { details.append("the source did not say whether it may be read") }
       switch result {
       case .success(let configs):
-        details += configs.translated + (configs.isTiered ? ["tiering is not copied"] : [])
-        for line in configs.unsupported { self.note(.topicConfigs, name, .notCarried, line) }
+        details += configs.differences(in: self.round.link.configs) + (configs.isTiered ? ["tiering is not copied"] : [])
+        for line in configs.unsupported(in: self.round.link.configs) { self.note(.topicConfigs, name, .notCarried, line) }
       case .failure(let error):
         let isDenied: Bool = error.code == .topicAuthorizationFailed
         obstacles.append(isDenied ? "the mirror's user lacks DESCRIBE_CONFIGS" : "cannot read its configs: \(error.code)")

@@ -83,7 +83,14 @@ struct TopicFollower: Sendable {
     if acts { outcome.uncopiedPartitions = self.uncopiedPartitions(except: outcome.reversed) }
     if acts, self.settings.isPaused, let gap = RecordGaps.topics(of: plan, image: image) { outcome.uncopiedPartitions.append(gap) }
     guard acts, !self.settings.isPaused, !plan.followed.isEmpty else { return done(outcome) }
-    self.follow(plan.followed[...], outcome) { StateFollower(round: self, topics: plan.followed).run($0, done) }
+    self.follow(plan.followed[...], outcome) { [known = outcome.problems.count] followed in
+      var outcome: Outcome = followed
+      let hasFailed: Bool = outcome.problems.count > known || !plan.failed.isEmpty
+      if hasFailed, let gap = RecordGaps.topics(of: plan, image: self.context.image, isPaused: false) {
+        outcome.gaps?.append(gap)
+      }
+      StateFollower(round: self, topics: plan.followed).run(outcome, done)
+    }
   }
 
   private func uncopiedPartitions(except turned: Set<String>) -> [StateGap] {
@@ -111,7 +118,7 @@ struct TopicFollower: Sendable {
           switch described {
           case .success(let configs):
             if let change = self.change(name, configs.values) { changed.append(change) }
-            outcome.gaps? += configs.unsupported.map { StateGap(.topicConfigs, $0, topic: name) }
+            outcome.gaps? += configs.unsupported(in: self.link.configs).map { StateGap(.topicConfigs, $0, topic: name) }
             if configs.isTiered, self.context.cache.catalog.topic(.name(name))?.config.hasObjects == false { outcome.untiered.append(name) }
           case .failure(let error) where error.code == .topicAuthorizationFailed: denied.append(name)
           case .failure(let error):
@@ -131,11 +138,16 @@ struct TopicFollower: Sendable {
   }
 
   /// Nil if the copy is up to date.
-  private func change(_ name: String, _ translated: ConfigValues) -> AlterMirrorRequest.Topic? {
+  func change(_ name: String, _ translated: ConfigValues) -> AlterMirrorRequest.Topic? {
     guard let topic = self.cluster.topics[name] else { return nil }
     let image: MetadataImage = self.context.image
     var configs: ConfigValues = translated
-    for pair in ConfigOverrides.entries(in: self.link.configs) { configs[pair.name] = pair.value }
+    // A reversal deletes no history.
+    let isReversed: Bool = image.topicID(name).flatMap { image.mirrors[$0] }?.isReversed == true
+    for pair in ConfigOverrides.entries(in: self.link.configs)
+    where !isReversed || !pair.name.hasPrefix(ConfigOverrides.prefix + "retention.") {
+      configs[pair.name] = pair.value
+    }
     if let own = image.topic(name), own.partitions.count >= topic.leaders.count,
       image.mirrors[own.id]?.sourceConfigs == configs
     {

@@ -101,7 +101,8 @@ package struct MirrorReport: TableReport {
       }
     }
     let title: String = "\(mirror.link.name): from \(mirror[.source] ?? ""), \(settings.joined(separator: ", "))"
-    return [title] + (mirror.topics.isEmpty ? [] : table.lines) + Self.notes(on: mirror) + mirror.link.notes + mirror.gaps.map { $0.line }
+    return [title] + (mirror.topics.isEmpty ? [] : table.lines) + Self.notes(on: mirror) + mirror.link.notes
+      + (mirror.gaps + mirror.lateStarts).map { $0.line }
       + Self.problems(of: mirror).map { "Problem: \($0)" }
   }
 
@@ -144,7 +145,7 @@ package struct MirrorReport: TableReport {
       ("sourceClusterId", .string(mirror.link.sourceClusterId)),
       ("paused", .bool(mirror.isPaused)), ("configs", .object(mirror.link.configs.map { ($0.name, .string($0.value)) })),
       ("groups", Self.number(mirror.link.groupCount)),
-      ("notCarried", .array(mirror.gaps.map { $0.json })), ("notes", .array(mirror.link.notes.map(JSONValue.string))),
+      ("notCarried", .array((mirror.gaps + mirror.lateStarts).map { $0.json })), ("notes", .array(mirror.link.notes.map(JSONValue.string))),
       ("groupsWithOwnOffsets", .array(mirror.link.groupsWithOwnOffsets.map(JSONValue.string))),
       ("problems", .array(Self.problems(of: mirror).map(JSONValue.string))), ("topics", .array(topics)),
     ]

@@ -38,7 +38,8 @@ package struct MirrorVerification: TableReport {
     let compacted: [String] = kept.isEmpty ? [] : ["Only the source has compacted some records of \(TopicPlan.list(kept))."]
     return compacted + self.latePartitions + self.gaps.map { $0.line }
   }
-  package var isGood: Bool { self.latePartitions.isEmpty && self.rows.allSatisfy { $0.isGood } }
+  private var lacksTopics: Bool { self.gaps.contains { $0.kind == .records && $0.topic.isEmpty } }
+  package var isGood: Bool { self.latePartitions.isEmpty && !self.lacksTopics && self.rows.allSatisfy { $0.isGood } }
 
   package init(_ mirror: MirrorAdmin, _ status: MirrorStatus, timeout: Duration, progress: (_ done: Int, _ total: Int) -> Void) async {
     (self.gaps, self.latePartitions) = (status.gaps + status.lateStarts, status.uncopiedPartitions(in: .promoted))

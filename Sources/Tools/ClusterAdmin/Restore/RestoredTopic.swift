@@ -122,7 +122,9 @@ final class RestoredTopic {
       self.newestRecord = max(self.newestRecord, segment.maxTimestamp.rawValue)
       self.newestUpload = max(self.newestUpload, segment.uploadTime.rawValue)
       rest -= segment.byteCount
-      let expires = ageMax >= 0 && now - segment.retentionTime.rawValue > ageMax || byteCountMax >= 0 && rest >= byteCountMax
+      let isFromArrival: Bool = self.request.configs[Keys.topic.retentionFromArrival.name]?.lowercased() == "true"
+      let time: Int64 = max(segment.retentionTime.rawValue, isFromArrival ? segment.uploadTime.rawValue : 0)
+      let expires = ageMax >= 0 && now - time > ageMax || byteCountMax >= 0 && rest >= byteCountMax
       let deletes: Bool = self.request.configs[Keys.topic.cleanupPolicy.name]?.contains("delete") ?? true
       if expires, deletes, segment.baseOffset.rawValue <= keptFrom { keptFrom = segment.endOffset.rawValue }
     }

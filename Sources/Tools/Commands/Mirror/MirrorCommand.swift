@@ -112,7 +112,15 @@ struct MirrorAlter: AsyncParsableCommand {
   @OptionGroup var settings: MirrorOptions
   @OptionGroup var target: MirrorTarget
 
-  func run() async throws { try await self.target.send(self.settings.request(.alter, self.target.name), done: "Changed") }
+  @OptionGroup var confirmation: Confirmation
+
+  func run() async throws {
+    let request: AlterMirrorRequest = try self.settings.request(.alter, self.target.name)
+    if self.settings.config.contains(where: { $0.name.hasPrefix("retention.") && $0.value != "-1" }) {
+      try self.confirmation.ask("This can delete records from every copy, also those that the source no longer has. Change the retention?")
+    }
+    try await self.target.send(request, done: "Changed")
+  }
 }
 
 /// `apus mirror pause`

@@ -63,6 +63,9 @@ class S3Server:
             "MINIO_BROWSER": "off",
             "MINIO_SCANNER_SPEED": "slowest",
             "MINIO_API_ODIRECT": "off",
+            # Behind a slow `StoreProxy`, a connection is silent until the whole request has arrived there.
+            "MINIO_IDLE_TIMEOUT": "10m",
+            "MINIO_READ_HEADER_TIMEOUT": "10m",
             # Allows the root disk, and preallocates less memory.
             "MINIO_CI_CD": "on",
         }

@@ -82,10 +82,10 @@ def test_an_upload_may_outlast_every_timeout_while_it_makes_progress(minio, tmp_
         proxy.uplink, proxy.intercept = 60_000, lambda request: parts.append(request.target) if len(request.body) > 1e6 else None
         topic = TieredTopic(node.address, {"segment.bytes": 2_100_000})
         producer = topic.producer()
-        for _ in range(22):
+        for _ in range(25):
             producer.produce(topic.name, os.urandom(100_000))
         assert producer.flush(60) == 0
-        wait_until(lambda: offset(node, topic.name, LATEST_TIERED) >= 19, "the segment is uploaded")
+        wait_until(lambda: offset(node, topic.name, LATEST_TIERED) >= 18, "the segment is uploaded")
         assert len(parts) == 1
 
 

@@ -76,6 +76,19 @@ def test_a_broker_uploads_nothing_to_a_store_that_cannot_fence(minio, tmp_path):
         topic.wait_until_remote(node)
 
 
+def test_ceph_is_refused_once_its_bucket_is_versioned(minio, tmp_path):
+    with tiering(minio, tmp_path, ceph := Ceph(minio)) as (node, _, _):
+        topic = TieredTopic(node.address)
+        topic.write(300)
+        topic.wait_until_remote(node)
+        ceph.headers = {"x-amz-version-id": "a1"}
+        topic.write(300)
+        wait_until(lambda: "versioned bucket" in topic.run("cluster", "status", check=False).stdout, "the cause is reported", 60)
+        assert topic.read() == topic.written
+        options = [f"--set={key}={value}" for key, value in node.settings.items()]
+        assert "versioned bucket" in apus("config", "check", *options, environment=node.environment, check=False).stderr
+
+
 def test_an_upload_may_outlast_every_timeout_while_it_makes_progress(minio, tmp_path):
     with tiering(minio, tmp_path, **{"remote.storage.cache.bytes": 128 << 20}) as (node, _, proxy):
         parts = []

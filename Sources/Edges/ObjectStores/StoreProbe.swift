@@ -32,6 +32,7 @@ package final class StoreProbe {
       try self.expectConflict(.absent, "If-None-Match")
       let second: ObjectVersion = try self.replace(first)
       try self.expectConflict(.version(first), "If-Match")
+      if let reason = self.bucket?.dialect.withLock({ $0.reasonNotToTrust }) { throw reason }
       if self.isThorough { try self.test(second) } else { try self.race(from: second) }
     } catch {
       try? self.delete()

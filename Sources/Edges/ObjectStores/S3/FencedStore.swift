@@ -29,6 +29,7 @@ final class FencedStore: ObjectStore {
     let write: @Sendable (ObjectStoreError?) -> Void = { error in
       if let error { error.deliver(to: done) } else { self.store.put(key, bytes, if: condition, done) }
     }
+    if condition != .always, let reason = self.store.bucket.dialect.withLock({ $0.reasonNotToTrust }) { return write(reason) }
     let place: Int = self.state.withLock { state in
       if state.isProven || condition == .always { return 0 }
       state.waiting.append(write)

@@ -8,6 +8,7 @@ struct S3Dialect: Sendable {
   var isGoogle: Bool = false
   /// Many versions of Ceph compare `If-Match` with the ETag's bare text. Only `StoreProbe` sets it.
   var omitsQuotes: Bool = false
+  var isCeph: Bool = false
   var deletesInBatches: Bool = true
   var keepsVersions: Bool = false
   /// It compares a body with its signed SHA-256. SeaweedFS checks only `Content-MD5`, which is slower.
@@ -16,8 +17,20 @@ struct S3Dialect: Sendable {
   mutating func note(_ headers: HTTPHeaders) {
     self.verifiesPayloadHash = ["AmazonS3", "MinIO"].contains(headers.first(name: "Server"))
     if headers.contains(name: "X-GUploader-UploadID") { (self.isGoogle, self.deletesInBatches) = (true, false) }
+    // Ceph's request IDs are `tx`, 21 hexadecimal digits, the time and the zone.
+    let id: [Substring] = (headers.first(name: "x-amz-request-id") ?? "").split(separator: "-")
+    if id.count > 2 && id[0].hasPrefix("tx0") || headers.first(name: "Server")?.hasPrefix("Ceph") == true { self.isCeph = true }
     // Cloudflare R2 names a version for every write, but keeps none.
     if headers.first(name: "x-amz-version-id") ?? "null" != "null", !headers.contains(name: "CF-RAY") { self.keepsVersions = true }
+  }
+
+  /// A test cannot rule the race out, and versioning can be turned on at any time.
+  var reasonNotToTrust: ObjectStoreError? {
+    guard self.keepsVersions, self.isCeph || self.omitsQuotes else { return nil }
+    return ObjectStoreError(
+      .misconfigured,
+      "Ceph's conditional writes are not atomic in a versioned bucket, so a former leader could overwrite the remote log; "
+        + "use a bucket that has never been versioned")
   }
 
   func headers(for condition: WriteCondition) -> [String: String] {

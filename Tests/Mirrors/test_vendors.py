@@ -106,7 +106,7 @@ def test_start_offsets_are_compared(mirror):
         caught_up(mirror.create("t", "--source", vendor.address), "t")
         time.sleep(1)
         assert_copied(mirror, "t")
-        mirror.run("alter", "--config", "retention.ms=1d")
+        mirror.run("alter", "--config", "retention.ms=1d", "--yes")
         wait_until(lambda: ranges(mirror.copy, "t") == [(2, 2)], "the copy's own retention applies")
         assert mirror.run("verify", check=False).returncode == 2 and "has lost offsets" in mirror.run("status").stdout
         refused = mirror.promote(check=False)
@@ -119,14 +119,15 @@ def test_an_override_outlasts_the_sources_changes(mirror):
     write(mirror.source, "t", "ab")
     caught_up(mirror.create("t", "--config", "retention.ms=-1"), "t")
     for pair, cause in {"retention.sm=1": "Unknown", "segment.ms=0": "at least 1", "cleanup.policy=delete": "single topic"}.items():
-        assert cause in mirror.run("alter", "--config", pair, check=False).stderr
+        assert cause in mirror.run("alter", "--config", pair, "--yes", check=False).stderr
     mirror.source.apus("topic", "delete-records", "t", "--all")
     mirror.source.apus("topic", "alter", "t", "--config", "retention.ms=7200000", "--config", "segment.ms=99999")
     write(mirror.source, "t", "c")
     mirror.wait("t", "endOffset", [3])
     wait_until(lambda: configs(mirror.copy, "t")["segment.ms"] == "99999", "other configs follow")
     assert configs(mirror.copy, "t")["retention.ms"] == "-1" and values(mirror.copy, "t") == list("abc")
-    mirror.run("alter", "--config", "retention.ms=")
+    assert "pass --yes" in mirror.run("alter", "--config", "retention.ms=", check=False).stderr
+    mirror.run("alter", "--config", "retention.ms=", "--yes")
     wait_until(lambda: configs(mirror.copy, "t")["retention.ms"] == "7200000", "the source's value returns")
     assert_copied(mirror, "t")
 
@@ -140,7 +141,7 @@ def test_an_override_shortens_no_reversed_topic(tmp_path):
         back = Mirror(second, first).create("t", "--config", "retention.ms=1d", "--config", "segment.ms=99999")
         back.run("reverse")
         wait_until(lambda: configs(first, "t")["segment.ms"] == "99999", "the other override applies")
-        back.run("alter", "--config", "retention.ms=", "--config", "segment.ms=")
+        back.run("alter", "--config", "retention.ms=", "--config", "segment.ms=", "--yes")
         wait_until(lambda: configs(first, "t")["segment.ms"] != "99999", "both end")
         assert configs(first, "t")["retention.ms"] == "-1"
         assert_copied(back, "t")
@@ -211,6 +212,25 @@ def test_a_denial_for_a_role_widens_nothing(secure):
         wait_for_gaps(secure, "DENY RedpandaRole:contractors", "ALLOW User:*")
         secure.promote("--accept", "acls,users")
     assert (may_write("payroll"), may_write("payments"), may_write("news")) == (False, False, True)
+
+
+def test_a_wildcard_is_withheld_for_a_denial_on_a_topic_of_another_mirror(secure):
+    create(secure.source, "news")
+    secure.source.apus("acl", "add", "--allow-principal", "User:*", "--operation", "write", "--topic", "*")
+    secure.source.apus("acl", "add", "--deny-principal", "RedpandaRole:contractors", "--operation", "all", "--topic", "payroll")
+    wait_for_gaps(secure.create("news", "--source-config", secure.source.command_config(), "--acls"), "withheld")
+    wait_until(lambda: "Withheld:*" in secure.copy.apus("acl", "list").stdout, "the ACLs follow")
+    assert "User:*" not in secure.copy.apus("acl", "list").stdout
+
+
+def test_a_denial_after_a_partial_promotion_stops_the_next(secure):
+    for topic in "news", "payroll":
+        create(secure.source, topic)
+    secure.source.apus("acl", "add", "--allow-principal", "User:*", "--operation", "write", "--topic", "*")
+    secure.create(".*", "--source-config", secure.source.command_config(), "--acls").promote("news")
+    secure.source.apus("acl", "add", "--deny-principal", "RedpandaRole:contractors", "--operation", "all", "--topic", "payroll")
+    wait_for_gaps(secure, "admit users here whom the source denies")
+    assert "--accept acls" in secure.promote(check=False).stderr
 
 
 def test_the_preview_names_missing_rights_and_a_denied_group_stops_no_other(secure):

@@ -56,7 +56,8 @@ public enum ApplicationState: String, CaseIterable, Sendable {
       Rules(
         backup: "Overrides, and the defaults for retention, compaction, size, timestamps and compression",
         restore: "Those defaults become overrides where the new cluster's differ",
-        mirroring: "Overrides and the same defaults, except for replication, flushing and tiering. Unsupported ones are **named**",
+        mirroring: "Overrides and the same defaults, except for replication, flushing and tiering. Unsupported ones are **named**. "
+          + "`--config` replaces a value",
         promotion: "Later changes on the source have no effect", reversal: "Follow the new source, unless that would delete records",
         resync: "Unchanged")
     case .schemas:
@@ -67,7 +68,8 @@ public enum ApplicationState: String, CaseIterable, Sendable {
     case .acls:
       Rules(
         backup: "All", restore: "Last. **Named** if there is no authorizer",
-        mirroring: "With `--acls`: those on the copied topics, groups and transactional IDs, and their removal. Otherwise **named**",
+        mirroring: "With `--acls`: those on the copied topics, groups and transactional IDs, and their removal. Otherwise **named**. "
+          + "What a DENY for a role limits is withheld",
         promotion: "Those that can concern a promoted application stop following",
         reversal: "With `--acls`, rights that the new source has revoked are removed", resync: "Unchanged")
     case .users:

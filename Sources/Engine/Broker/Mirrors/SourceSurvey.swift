@@ -95,6 +95,9 @@ final class SourceSurvey: Sendable {
       $0.topics.contains { $0.errorCode == .notController }
     } answer: { result in
       var refusals: [String: String] = [:]
+      if case .failure(let error) = result {
+        for name in topics { refusals[name] = "this cluster's controller did not check it: \(error)" }
+      }
       for topic in (try? result.get())?.topics ?? [] where topic.errorCode != .none && topic.errorCode != .topicAuthorizationFailed {
         refusals[topic.name] = topic.errorMessage ?? "\(topic.errorCode)"
       }

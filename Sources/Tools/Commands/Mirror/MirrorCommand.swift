@@ -117,7 +117,9 @@ struct MirrorAlter: AsyncParsableCommand {
   func run() async throws {
     let request: AlterMirrorRequest = try self.settings.request(.alter, self.target.name)
     if self.settings.config.contains(where: { $0.name.hasPrefix("retention.") && $0.value != "-1" }) {
-      try self.confirmation.ask("This can delete records from every copy, also those that the source no longer has. Change the retention?")
+      let risk: String = "another retention can delete records from every copy, also those that the source no longer has"
+      guard self.confirmation.yes || self.confirmation.isNeeded else { throw CommandFailure("\(risk); pass --yes to change it") }
+      try self.confirmation.ask("Change it?", details: ["Warning: \(risk)."])
     }
     try await self.target.send(request, done: "Changed")
   }

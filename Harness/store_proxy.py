@@ -53,6 +53,7 @@ class StoreProxy:
         # Bytes per second, for all request bodies together.
         self.uplink: float | None = None
         self._uplink_free_at = 0.0
+        self.uplink_bytes = 0
         # Requests by method.
         self.counts: Counter[str] = Counter()
         self.connection_count = 0
@@ -134,6 +135,7 @@ class StoreProxy:
         while (rate := self.uplink) and (chunk := reader.read(min(count - len(body), 16_384))):
             body += chunk
             with self._lock:
+                self.uplink_bytes += len(chunk)
                 due = self._uplink_free_at = max(self._uplink_free_at, time.monotonic() - 0.01) + len(chunk) / rate
             time.sleep(max(0, due - time.monotonic()))
         return bytes(body) + reader.read(count - len(body))

@@ -18,6 +18,8 @@ import Testing
   static let searches: [[String]] = [
     [#"^[^\W\d]\w*$"#, "_a1", "1a"], [#"[^\D]"#, "a1b", "ab"], [#"[^\S\n]"#, "a\u{A0}", "a\n"], [#"[^\s\S]|b"#, "ab", "a"],
     [#"[^\uDBFF\uDFFF]"#, "a", "\u{10FFFF}"], ["^.$", "😀", "\n"], [#"\ba\b"#, "éa", "ba"],
+    [#"(?x) \A a + \z # one"#, "aa", "a a"], [#"(?P<n>a)(?i:b)c"#, "aBc", "aBC"], [#"^\p{Alnum}\p{IsHan}\pL$"#, "1注é", "é注é"],
+    [#"^{[a-\d]}$"#, "{-}", "{b}"], ["^.{2,65535}$", "ab", "a"], [#"\cJ\0\x{E9}"#, "\n\0é", "cJ0"],
   ]
 
   @Test(arguments: Self.names) func re2MatchesWholeNames(row: [String]) throws {
@@ -32,8 +34,8 @@ import Testing
   }
 
   @Test func errorsNameTheirCause() {
-    #expect(throws: PatternError.unsupported("lookaround is not supported")) { try Self.search("(?=a)", in: "") }
-    #expect(throws: PatternError.unsupported(#"the escape \p is not supported"#)) { try Self.search(#"\p{L}"#, in: "") }
+    #expect(throws: PatternError.unsupported("backreferences are not supported")) { try Self.search(#"(a)\1"#, in: "") }
+    #expect(throws: PatternError.unsupported("the property InGreek is not supported")) { try Self.search(#"\p{InGreek}"#, in: "") }
     #expect(throws: PatternError.malformed("a range is out of order")) { try Self.search("[b-a]", in: "") }
     #expect(throws: PatternError.overBudget) { try Self.search("a{100}", in: "", budget: 1_000) }
   }
@@ -41,13 +43,14 @@ import Testing
   @Test func workIsLinearAndCounted() throws {
     let text: String = String(repeating: "a", count: 1_000)
     #expect(try !Self.search("(a*)*b", in: text, budget: 10_000))
+    #expect(try !Self.search("(?=(a*)*(?<!(a*)*))", in: text, budget: 30_000))
     #expect(throws: PatternError.overBudget) { try Self.search("(a*)*b", in: text, budget: 3_000) }
   }
 
   @Test func noPatternTraps() {
     let words: String = #"""
       a é 😀 . ^ $ | * + ? ( ) (?: (?i) (?< > [ [^ ] - { } , {0} {2,} {1,3} {999999999} \ \W \D \S \w \d \s \b \Q \E \x \x00 \x{10FFFF} \#
-      \x{D800} \u \uD800 \uDBFF\uDFFF \p \pL \P{Any} [: [:^ascii:]
+      \x{D800} \u \uD800 \uDBFF\uDFFF \p \pL \P{Any} [: [:^ascii:] (?= (?<! (?x) # \p{Han} \p{ \u{ \c
       """#
     let pieces: [Substring] = words.split(separator: " ")
     var generator: SeededGenerator = SeededGenerator(seed: 1)

@@ -66,7 +66,7 @@ import Testing
     ["{@19,'allOf':[{'properties':{'a':{}}}],'unevaluatedProperties':false}", "{'a':1}", "{'b':1}", "$.b: unevaluatedProperties"],
     ["{@20,'$dynamicAnchor':'n','items':{'$dynamicRef':'#n'},'maxItems':1}", "[[1]]", "[[1,2]]", "$[0]: maxItems"],
     ["{'$ref':'#/$defs/a~1%20b','definitions':{'a/ b':{'const':1}}}", "1", "2", "$: const"],
-    ["{'items':{'not':{'pattern':'(?=a)'}}}", "[]", "['b']", "$[0]: cannot check pattern '(?=a)': lookaround"],
+    ["{'items':{'not':{'pattern':'a++'}}}", "[]", "['b']", "$[0]: cannot check pattern 'a++': possessive"],
     ["{'pattern':'((a{999}){999}){999}'}", "1", "'a'", "$: cannot check pattern"],
     ["{'if':{'const':1},'then':{'$ref':'#'}}", "0", "1", "$: cannot check more than"],
     ["{'dependencies':{'a':{'$ref':'#'}}}", "{}", "{'a':1}", "$: cannot check more than"],

@@ -3,6 +3,7 @@ extension ScalarSet {
   static let digits: ScalarSet = ScalarSet("0"..."9")
   static let spaces: ScalarSet = ScalarSet("\t"..."\r", " "..." ")
   static let words: ScalarSet = ScalarSet("0"..."9", "a"..."z", "A"..."Z", "_"..."_")
+  static let lineBreaks: ScalarSet = ScalarSet(ranges: [10...10, 13...13, 0x2028...0x2029])
   static let all: ScalarSet = ScalarSet(ranges: [0...ScalarSet.valueMax])
 
   /// The Latin script of Unicode 14.0.0. The standard library has no public script property.

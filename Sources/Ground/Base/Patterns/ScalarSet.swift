@@ -1,4 +1,4 @@
-/// The Unicode scalars that one step of a pattern accepts: ranges, and whole general categories.
+/// The Unicode scalars that one step of a pattern accepts: ranges, whole general categories, and other properties.
 struct ScalarSet: Sendable {
   typealias Ranges = [ClosedRange<UInt32>]
 
@@ -22,6 +22,7 @@ struct ScalarSet: Sendable {
   private(set) var ranges: Ranges = []
   /// One bit for each general category.
   private(set) var categories: UInt32 = 0
+  var properties: [UnicodeProperty] = []
   private var ignoresCase: Bool = false
   /// Applies last, so that `(?i)[^a]` rejects `A`.
   var isNegated: Bool = false
@@ -43,8 +44,19 @@ struct ScalarSet: Sendable {
 
   var needsProperties: Bool { self.ignoresCase || self.categories != 0 }
 
-  /// The complement of a set that has only ranges, or only categories. Other sets need `isNegated`.
+  /// The union of sets that are not negated.
+  init(_ parts: [ScalarSet]) {
+    self.init(ranges: parts.flatMap { $0.ranges }, categories: parts.reduce(0) { $0 | $1.categories })
+    self.properties = parts.flatMap { $0.properties }
+  }
+
+  /// The complement of a set that has only ranges, only categories, or one property. Other sets need `isNegated`.
   var inverted: ScalarSet {
+    if !self.properties.isEmpty {
+      var set: ScalarSet = self
+      set.properties[0].isWanted.toggle()
+      return set
+    }
     if self.categories != 0 { return ScalarSet(ranges: [], categories: ~self.categories) }
     var (gaps, next): (Ranges, UInt32) = ([], 0)
     for range in self.ranges {
@@ -62,12 +74,14 @@ struct ScalarSet: Sendable {
       for other in Unicode.Scalar(range.lowerBound).map(Self.otherCases) ?? [] { ranges.append(other.value...other.value) }
     }
     var set: ScalarSet = ScalarSet(ranges: ranges, categories: self.categories)
-    set.ignoresCase = true
+    (set.ignoresCase, set.properties) = (true, self.properties)
     return set
   }
 
   func contains(_ candidate: Candidate) -> Bool {
-    func has(_ value: UInt32, _ category: UInt32) -> Bool { self.categories & category != 0 || self.hasInRanges(value) }
+    func has(_ value: UInt32, _ category: UInt32) -> Bool {
+      self.categories & category != 0 || self.hasInRanges(value) || self.properties.contains { $0.holds(for: value) }
+    }
     if has(candidate.value, candidate.category) { return !self.isNegated }
     return (self.ignoresCase && candidate.otherCases.contains { has($0.value, $0.category) }) != self.isNegated
   }

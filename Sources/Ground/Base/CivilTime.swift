@@ -90,17 +90,20 @@ public enum CivilTime {
     return time
   }
 
-  /// RFC 3339 with an optional zone. The result is in UTC and within `seconds`.
+  /// RFC 3339 with an optional zone, also as databases print it: with spaces, `+0100`, `+01` or `UTC`.
+  /// The result is in UTC and within `seconds`.
   public static func parseTimestamp(_ text: String) -> (seconds: Int64, nanoseconds: Int64, hasZone: Bool)? {
     var scanner: Scanner = Scanner(text)
-    guard let days: Int64 = scanner.date(), scanner.take("T") || scanner.take("t"),
+    guard let days: Int64 = scanner.date(), scanner.take("T") || scanner.take("t") || scanner.take(" "),
       let time: (seconds: Int64, nanoseconds: Int64) = scanner.time()
     else { return nil }
     var seconds: Int64 = days * Self.secondsPerDay + time.seconds
     let hasZone: Bool = !scanner.rest.isEmpty
+    _ = scanner.take(" ")
+    if scanner.rest.elementsEqual("UTC".utf8) { scanner.rest = [UInt8(ascii: "Z")] }
     if hasZone, !scanner.take("Z"), !scanner.take("z") {
       let isWest: Bool = scanner.take("-")
-      guard isWest || scanner.take("+"), let offset: Int64 = scanner.hoursAndMinutes() else { return nil }
+      guard isWest || scanner.take("+"), let offset: Int64 = scanner.zoneOffset() else { return nil }
       seconds += isWest ? offset : -offset
     }
     return scanner.rest.isEmpty && Self.seconds.contains(seconds) ? (seconds, time.nanoseconds, hasZone) : nil
@@ -114,8 +117,8 @@ public enum CivilTime {
   private struct Scanner {
     var rest: ArraySlice<UInt8>
 
-    /// No valid text is longer than 35 bytes.
-    init(_ text: String) { self.rest = ArraySlice(text.utf8.prefix(36)) }
+    /// No valid text is longer than 36 bytes.
+    init(_ text: String) { self.rest = ArraySlice(text.utf8.prefix(37)) }
 
     mutating func take(_ character: Unicode.Scalar) -> Bool {
       guard self.rest.first == UInt8(ascii: character) else { return false }
@@ -144,6 +147,13 @@ public enum CivilTime {
       guard let hours: Int64 = self.number(width: 2, in: 0...23), self.take(":"), let minutes: Int64 = self.number(width: 2, in: 0...59)
       else { return nil }
       return hours * 3_600 + minutes * 60
+    }
+
+    mutating func zoneOffset() -> Int64? {
+      guard let hours: Int64 = self.number(width: 2, in: 0...23) else { return nil }
+      if self.rest.isEmpty { return hours * 3_600 }
+      _ = self.take(":")
+      return self.number(width: 2, in: 0...59).map { hours * 3_600 + $0 * 60 }
     }
 
     mutating func time() -> (Int64, Int64)? {

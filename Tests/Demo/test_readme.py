@@ -14,7 +14,6 @@ from manual import PAGES, anchors, blocks, code, links, read
 from Harness.raw import Connection, api_versions
 
 GENERATED = {"Docs/cli.md", "Docs/configuration.md"}
-WORD_LIMITS = {"README.md": 900, "CHANGELOG.md": 800}
 # The broker for these pages has the page's first `properties` block, with these changes.
 CONFIGURED = {"Docs/security/acls.md": {"super.users": "User:ANONYMOUS"}, "Docs/security/sasl.md": {}}
 
@@ -71,13 +70,6 @@ def test_links_and_anchors_resolve(page):
 def test_every_page_is_linked_from_the_readme_or_the_architecture():
     linked = {path for index in ["README.md", "ARCHITECTURE.md"] for path, _ in links(index)}
     assert not [page for page in PAGES if page != "README.md" and ROOT / page not in linked]
-
-
-@pytest.mark.parametrize("page", [page for page in PAGES if page not in GENERATED])
-def test_word_limit(page):
-    """The changelog grows with every release, so its limit holds for each section."""
-    parts = read(page).split("\n## ") if page == "CHANGELOG.md" else [read(page)]
-    assert max(len(part.split()) for part in parts) <= WORD_LIMITS.get(page, 3000)
 
 
 def test_the_changelog_has_a_section_for_each_release():

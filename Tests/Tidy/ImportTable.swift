@@ -78,6 +78,7 @@ enum ImportTable {
     "KafkaClient": Set(Self.ground + Self.formats + ["NIOCore", "NIOPosix", "Collections", "DequeModule", "AccessControl", "TLS", "SASL"]),
     "SchemaRegistry": [
       "Base", "Model", "JSON", "Records", "Wire", "AccessControl", "Schemas", "Subjects", "HTTPRequests", "KafkaClient", "Logging",
+      "ConfigCore",
       "NIOCore", "Crypto",
     ],
     "Console": ["Base", "JSON", "CPages", "Logging", "NIOHTTP1", "NIOCore", "NIOPosix", "AccessControl", "TLS", "Crypto"],
@@ -111,7 +112,9 @@ enum ImportTable {
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "Environment", "Storage",
       "Controller", "PosixDisk", "KafkaClient", "CommandSupport", "ClusterAdmin", "Commands", "ArgumentParser", "NIOCore",
     ],
-    "RootCommand": ["BuildInfo", "CommandSupport", "ClusterAdmin", "Commands", "DiskCommands", "Server", "ArgumentParser"],
+    "RootCommand": [
+      "BuildInfo", "CommandSupport", "ClusterAdmin", "Commands", "DiskCommands", "Server", "SchemaRegistry", "ArgumentParser",
+    ],
     "apus": ["RootCommand"],
     "apus-lab": [
       "Base", "Model", "JSON", "Election", "ConfigCore", "Metadata", "ClusterSimulation", "ElectionLab", "BuildInfo", "CommandSupport",

@@ -59,6 +59,10 @@ public enum ConfigRegistry {
   }
 
   static func unknownTopicConfig(_ name: String) -> ConfigError {
+    if name.hasPrefix("confluent.") || name.hasPrefix("redpanda."), let side = ["key", "value"].first(where: name.contains) {
+      let own: String = "\(side).schema.\(name.contains("subject") ? "subjects" : "validation")"
+      return ConfigError(name, "Unknown topic config name: \(name) (did you mean \(own)?)")
+    }
     let overriding = self.topicConfigs.first { self.synonyms(ofTopicConfig: $0.name).contains { $0.name == name } }
     let hint = overriding.map { " (a broker key; for a topic, use \($0.name))" } ?? suggestion(name, self.topicConfigs)
     return ConfigError(name, "Unknown topic config name: \(name)" + hint)

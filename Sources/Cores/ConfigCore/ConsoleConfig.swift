@@ -21,6 +21,8 @@ public struct ConsoleConfig: Hashable, Sendable {
   private var registryHost: String?
   private var registryPort: Int
   public var registryURL: Secret?
+  public var schemaWorkerBytes: Int
+  public var schemaWorkerTimeout: Duration
 
   init(_ reader: BrokerConfigReader, security: SecurityConfig, listeners: ListenerConfig) throws(ConfigError) {
     self.access = try ConsoleAccess(reader, security: security, listeners: listeners)
@@ -30,6 +32,8 @@ public struct ConsoleConfig: Hashable, Sendable {
     self.hasPages = try reader.read(Keys.console.enable)
     self.allowsWrites = try reader.read(Keys.console.writesEnable)
     self.hosts = try reader.read(Keys.console.hosts).map { $0.lowercased() }
+    self.schemaWorkerBytes = try reader.read(Keys.console.schemaWorkerMemoryBytes)
+    self.schemaWorkerTimeout = try reader.read(Keys.console.schemaWorkerTimeoutMs)
     self.registryURL = reader.text(Keys.console.registryURL).map { Secret($0) }
     (self.host, self.port) = try Self.address(Keys.console.httpListener, reader, of: "HTTP")
     (self.registryHost, self.registryPort) = try Self.address(Keys.console.registryListener, reader, of: "it")

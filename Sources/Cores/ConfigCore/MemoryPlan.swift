@@ -28,6 +28,11 @@ struct MemoryPlan {
       }
       total += mebibytes
     }
+    let worker: BrokerKey<Int> = Keys.console.schemaWorkerMemoryBytes
+    let usesSchemas: Bool = settings[Keys.console.registryListener] != nil || settings[Keys.console.registryURL] != nil
+    if usesSchemas, settings[worker] == nil, limit / 8 < worker.defaultValue {
+      self.loweredDefaults.append((worker.name, max(limit / 8, 64 << 20)))
+    }
     guard total > room else { return }
     let advice: String = given.isEmpty ? "raise it to 512 MiB" : "raise it, or lower \(given.joined(separator: ", "))"
     self.warning = "buffers and caches can exceed the memory limit of \(limit >> 20) MiB, and the kernel then kills the node: \(advice)"

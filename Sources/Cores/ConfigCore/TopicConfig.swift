@@ -60,6 +60,10 @@ public struct TopicConfig: Sendable, Hashable {
   public var sealingLag: Duration = Keys.topic.segmentZstdLagMs.defaultValue
   public var sealingRecompresses: Bool = Keys.topic.segmentZstdRecompress.defaultValue
   public var retainsFromArrival: Bool = Keys.topic.retentionFromArrival.defaultValue
+  public var validatesKeys: Bool = Keys.topic.keySchemaValidation.defaultValue
+  public var validatesValues: Bool = Keys.topic.valueSchemaValidation.defaultValue
+  public var keySubjects: [String] = Keys.topic.keySchemaSubjects.defaultValue
+  public var valueSubjects: [String] = Keys.topic.valueSchemaSubjects.defaultValue
   public var segmentJitter: Duration = Keys.topic.segmentJitterMs.defaultValue
   public var segmentAge: Duration = Keys.topic.segmentMs.defaultValue
   public var uncleanLeaderElection: Bool = Keys.topic.uncleanLeaderElectionEnable.defaultValue
@@ -209,6 +213,14 @@ public final class TopicKeys: KeyGroup {
     "index.interval.bytes", .int, "4096", .atLeast(0), broker: .named("log.index.interval.bytes"), kafka: .has,
     "Bytes of log between two entries of the offset index."
   ) { $0.indexIntervalBytes = $1 }
+  public let keySchemaSubjects: TopicKey<[String]> = .init(
+    "key.schema.subjects", .list, "", broker: .none, kafka: .lacks,
+    "The subjects for key.schema.validation, instead of TOPIC-key. A name that ends with * is a prefix."
+  ) { $0.keySubjects = $1 }
+  public let keySchemaValidation: TopicKey<Bool> = .init(
+    "key.schema.validation", .boolean, "false", broker: .none, kafka: .lacks,
+    "Whether each produced key must carry the ID of a schema of the subject TOPIC-key."
+  ) { $0.validatesKeys = $1 }
   public let leaderRacks: TopicKey<[String]> = .init(
     "leader.racks", .list, "", broker: .sameName, kafka: .lacks, traits: [.controllerOnly, .sameOnAllBrokers],
     "The racks in which leaders should be, best first. A replica elsewhere leads only if none of theirs can.")
@@ -373,6 +385,14 @@ public final class TopicKeys: KeyGroup {
     traits: [.safeValue("false"), .controllerOnly, .controllerDurability],
     "Whether a replica outside the ISR can be elected leader as a last resort. Such an election can lose records."
   ) { $0.uncleanLeaderElection = $1 }
+  public let valueSchemaSubjects: TopicKey<[String]> = .init(
+    "value.schema.subjects", .list, "", broker: .none, kafka: .lacks,
+    "The subjects for value.schema.validation, instead of TOPIC-value. A name that ends with * is a prefix."
+  ) { $0.valueSubjects = $1 }
+  public let valueSchemaValidation: TopicKey<Bool> = .init(
+    "value.schema.validation", .boolean, "false", broker: .none, kafka: .lacks,
+    "Whether each produced value must carry the ID of a schema of the subject TOPIC-value."
+  ) { $0.validatesValues = $1 }
   public let internalSegmentBytes: TopicKey<Int> = .init(
     "internal.segment.bytes", .int, "1073741824", .atLeast(14), broker: .none, kafka: .has, traits: [.unlisted],
     "Overrides segment.bytes.")

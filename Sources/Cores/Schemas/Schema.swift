@@ -10,8 +10,10 @@ public enum SchemaFormat: String, CaseIterable, Sendable {
 /// Why a schema, a record or a value was rejected.
 public struct SchemaError: Error, Hashable, CustomStringConvertible {
   public let description: String
+  /// The work crashed or exceeded a limit, which says nothing about the input's validity.
+  public let isFault: Bool
 
-  public init(_ description: String) { self.description = description }
+  public init(_ description: String, isFault: Bool = false) { (self.description, self.isFault) = (description, isFault) }
 }
 
 /// A schema that another refers to.

@@ -33,6 +33,25 @@ struct DataContract: Equatable {
     return DataContract(metadata: self.metadata ?? previous?.metadata, ruleSet: self.ruleSet ?? previous?.ruleSet)
   }
 
+  /// Confluent's merge: `other` wins for each property, tagged path and rule name.
+  func merged(with other: DataContract) -> DataContract {
+    func merge(_ own: JSONValue?, _ theirs: JSONValue?) -> JSONValue? {
+      guard let own, let theirs, theirs != .null else { return own ?? theirs }
+      guard let members = theirs.asMembers else { return theirs }
+      return members.reduce(own) { result, member in
+        guard let new = member.1.asArray, let old = result[member.0]?.asArray, Self.ruleLists.contains(member.0) else {
+          return result.setting(member.0, to: merge(result[member.0], member.1))
+        }
+        return result.setting(member.0, to: .array(old.filter { rule in !new.contains { $0["name"] == rule["name"] } } + new))
+      }
+    }
+    return DataContract(metadata: merge(self.metadata, other.metadata), ruleSet: merge(self.ruleSet, other.ruleSet))
+  }
+
+  func hasRule(ofType type: String) -> Bool {
+    Self.ruleLists.contains { self.ruleSet?[$0]?.asArray?.contains { $0["type"]?.asString == type } == true }
+  }
+
   /// Whether a request with this contract finds `stored`. It need not name the version.
   func finds(_ stored: DataContract) -> Bool {
     var stored: DataContract = stored

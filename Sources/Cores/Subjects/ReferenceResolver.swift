@@ -1,30 +1,23 @@
 import Schemas
 
-/// Parses one schema with everything that it refers to, within `SchemaLimits`. Of references with the same name, the first counts.
+/// Collects one schema with everything that it refers to, within `SchemaLimits`. Of references with the same name, the first counts.
 struct ReferenceResolver {
   /// Of all texts.
-  private(set) var byteCount: Int = 0
-  /// Whether a reference is to the latest version, so that its target can change. Only other registries store those.
-  private(set) var followsLatest: Bool = false
-
+  private var byteCount: Int = 0
   private let state: RegistryState
-  /// Whether an Avro schema gets the definitions of the referenced types.
-  private let inlines: Bool
   private var resolved: [ReferencedSchema] = []
   private var names: Set<[UInt8]> = []
   private var path: [VersionKey] = []
 
-  init(_ state: RegistryState, inlines: Bool = false) { (self.state, self.inlines) = (state, inlines) }
+  private init(_ state: RegistryState) { self.state = state }
 
-  mutating func parse(_ content: SchemaContent, in subject: Subject, _ allows: Authorizer) throws(RegistryError) -> ParsedSchema {
+  static func source(
+    of content: SchemaContent, in subject: Subject, _ state: RegistryState, inlines: Bool = false, _ allows: Authorizer
+  ) throws(RegistryError) -> SchemaSource {
     guard let format = content.format else { throw .invalid("the schema type '\(content.type)' is not AVRO, JSON or PROTOBUF") }
-    try self.visit(content, in: subject, allows)
-    do {
-      if self.inlines { return try ParsedSchema(inliningAvro: content.text, references: self.resolved) }
-      return try ParsedSchema(format: format, parsing: content.text, references: self.resolved)
-    } catch {
-      throw .invalid(error.description)
-    }
+    var resolver: ReferenceResolver = ReferenceResolver(state)
+    try resolver.visit(content, in: subject, allows)
+    return SchemaSource(format: format, text: content.text, references: resolver.resolved, inlines: inlines)
   }
 
   private mutating func visit(_ content: SchemaContent, in subject: Subject, _ allows: Authorizer) throws(RegistryError) {
@@ -44,7 +37,6 @@ struct ReferenceResolver {
       guard self.names.insert(Array(reference.name.utf8)).inserted else { continue }
       let target: SchemaVersion = try self.state.target(key, allows)
       guard target.content.type == content.type else { throw .invalid("the referenced \(key) has the type \(target.content.type)") }
-      if key.number == VersionKey.latest { self.followsLatest = true }
       self.path.append(key)
       try self.visit(target.content, in: key.subject, allows)
       self.path.removeLast()
@@ -54,6 +46,11 @@ struct ReferenceResolver {
 }
 
 extension RegistryState {
+  func source(of version: SchemaVersion, inlines: Bool = false, _ allows: Authorizer = { _ in true }) throws(RegistryError) -> SchemaSource
+  {
+    try ReferenceResolver.source(of: version.content, in: version.key.subject, self, inlines: inlines, allows)
+  }
+
   /// The version that a reference names.
   func target(_ key: VersionKey, _ allows: Authorizer) throws(RegistryError) -> SchemaVersion {
     try RegistryPermission.read(subject: key.subject.description).require(allows)

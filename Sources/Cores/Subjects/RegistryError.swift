@@ -9,6 +9,7 @@ public struct RegistryError: Error, Hashable {
     case notFound = 404
     case methodNotAllowed = 405
     case bodyTooLarge = 413
+    case fault = 500
     case forbidden = 40301
     case subjectNotFound = 40401
     case versionNotFound = 40402
@@ -41,6 +42,8 @@ public struct RegistryError: Error, Hashable {
 
   public var status: Int { self.code.rawValue < 1_000 ? self.code.rawValue : self.code.rawValue / 100 }
   public var body: [UInt8] { JSONValue.object([("error_code", .int(self.code.rawValue)), ("message", .string(self.message))]).bytes }
+
+  func comparing(with key: VersionKey) -> Self { Self(self.code, "Cannot compare with \(key). \(self.message)") }
 
   static func unsupported(_ feature: String) -> Self { Self(.notPermitted, "This registry does not support \(feature).") }
   static func invalid(_ reason: String) -> Self { Self(.invalidSchema, "Invalid schema: \(reason)") }

@@ -64,7 +64,7 @@ public struct RegistryLog: Sendable {
   /// The last append, which can be in the log although it got no response.
   var attempt: (offset: Int64, decision: RegistryDecision, isFound: Bool)?
   /// Nil while the topic is missing.
-  private(set) var head: Head?
+  public private(set) var head: Head?
   /// Nil until the whole log has been read.
   private(set) var readAt: Instant?
   /// Of the next record.
@@ -74,11 +74,30 @@ public struct RegistryLog: Sendable {
   private var start: (offset: Int64, checkedAt: Instant) = (0, .origin)
   private var mustReload: Bool = false
   private var skippedCount: Int = 0
+  /// By key, until a later record has that key.
+  private var skipped: [[UInt8]: (offset: Int64, reason: String)] = [:]
+  /// Also of records that the topic has lost since.
+  private(set) var highestSeenID: Int = 0
   private let empty: RegistryMachine
 
   init(_ empty: RegistryMachine) { (self.machine, self.empty) = (empty, empty) }
 
   public var versionCount: Int { self.machine.state.versionCount }
+
+  /// What lookups can rely on. Nil while only a part of the topic has been read.
+  public var knownState: RegistryState? { self.former?.state ?? (self.readAt == nil ? nil : self.machine.state) }
+
+  var warnings: [String] {
+    let state: RegistryState = self.machine.state
+    let skipped: [(offset: Int64, reason: String)] = self.skipped.values.sorted { $0.offset < $1.offset }
+    var texts: [String] = skipped.prefix(5).map { "the schema registry skips offset \($0.offset) of \(TopicName.schemas): \($0.reason)" }
+    if skipped.count > 5 { texts.append("the schema registry skips at least \(skipped.count - 5) more records") }
+    for id in state.disputed.keys.filter({ state.byID[$0].count > 1 }).sorted(by: { $0.number < $1.number }).prefix(5) {
+      let keys: String = state.byID[id].prefix(3).map { $0.key.description }.joined(separator: " and ")
+      texts.append("another registry gave the schema ID \(id.number) to different texts: compare \(keys)")
+    }
+    return texts
+  }
 
   /// Returns nil when the read is complete.
   public mutating func handle(_ reply: Reply, now: Instant, notices: inout [Notice]) throws(Problem) -> Query? {
@@ -113,6 +132,12 @@ public struct RegistryLog: Sendable {
 
   private mutating func read(upTo head: Head, now: Instant) throws(Problem) -> Query? {
     if head != self.head { return .batches(head, from: self.offset, lastEpoch: self.lastEpoch) }
+    if let races = self.machine.state.races.corrected {
+      var repeated: [Notice] = []
+      self.reload(head.id, from: self.start.offset, &repeated)
+      self.machine.state.races = races
+      return try self.read(upTo: head, now: now)
+    }
     if let known = self.former?.state {
       if self.versionCount < known.versionCount { throw .lostSchemas }
       self.machine.reserveIDs(through: known.highestID)
@@ -122,6 +147,7 @@ public struct RegistryLog: Sendable {
   }
 
   private mutating func reload(_ topicID: KafkaUUID, from start: Int64, _ notices: inout [Notice]) {
+    (self.highestSeenID, self.skipped) = (max(self.highestSeenID, self.machine.state.highestID), [:])
     (self.machine, self.head, self.readAt, self.attempt, self.mustReload) = (self.empty, nil, nil, nil, false)
     (self.topicID, self.offset, self.lastEpoch, self.start.offset) = (topicID, start, -1, start)
     guard start > 0 else { return }
@@ -132,7 +158,13 @@ public struct RegistryLog: Sendable {
 
   private mutating func replay(_ batch: Batch, _ notices: inout [Notice]) {
     for (offset, record) in batch.records where offset >= self.offset {
-      guard let reason = self.machine.replay(key: record.key, value: record.value), self.skippedCount < 100 else { continue }
+      let (reason, key): (String?, [UInt8]) = (
+        self.machine.state.replay(key: record.key, value: record.value, at: offset), Array(record.key.prefix(2_048))
+      )
+      self.skipped[key] = nil
+      guard let reason, record.value != nil else { continue }
+      if reason != WriteRaces.reason, self.skipped.count < 1_000 { self.skipped[key] = (offset, reason) }
+      guard self.skippedCount < 100 else { continue }
       self.skippedCount += 1
       notices.append(.skipped(offset: offset, reason: reason))
     }

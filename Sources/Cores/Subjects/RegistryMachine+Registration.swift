@@ -3,30 +3,42 @@ import Schemas
 
 /// Looking up and registering schemas. The work depends on the subject's versions, not on the size of the registry.
 extension RegistryMachine {
-  mutating func lookUp(_ subject: Subject, _ request: RegistryRequest, _ allows: Authorizer) throws(RegistryError) -> SchemaVersion {
+  func lookUp(_ subject: Subject, _ request: RegistryRequest, _ allows: Authorizer) throws(RegistryError) -> SchemaVersion {
     let includesDeleted: Bool = request.listsDeleted
     try self.state.require(subject, includesDeleted: includesDeleted)
-    var submission: Submission = try Submission(subject, request, self.state, allows)
+    var submission: Submission = try Submission(subject, request, self.state, self.reader, allows)
     let versions: [SchemaVersion] = self.state.versions(of: subject).filter { includesDeleted || !$0.isDeleted }
-    guard let found = try self.findInheriting(&submission, among: versions, allows) else { throw .missingSchema }
-    return found
+    if let found = try self.findInheriting(&submission, among: versions, allows) { return found }
+    guard submission.content.format == .protobuf else { throw .missingSchema }
+    submission.isLookup = true
+    if let found = try self.find(&submission, among: versions, allows) { return found }
+    for version in versions.reversed() where submission.resembles(version.content) {
+      guard let stored = try? self.reader.ask(self.state.source(of: version).summary), submission.hasText(of: stored) else { continue }
+      throw RegistryError(
+        .schemaNotFound,
+        "Schema not found. Version \(version.key.number) has the same declarations, but numbers its nested messages differently. "
+          + "Let the serializer register its schema, or declare maps after nested messages.")
+    }
+    throw .missingSchema
   }
 
-  mutating func register(_ subject: Subject, _ request: RegistryRequest, _ allows: Authorizer) throws(RegistryError) -> RegistryDecision {
-    var submission: Submission = try Submission(subject, request, self.state, allows)
+  func register(_ subject: Subject, _ request: RegistryRequest, _ allows: Authorizer) throws(RegistryError) -> RegistryDecision {
+    var submission: Submission = try Submission(subject, request, self.state, self.reader, allows)
     // A client may cache the response, so it gets the schema in the form that it sent.
     let format: String? = request["format"] ?? (submission.content.isSerialized ? "serialized" : nil)
     var live: [SchemaVersion] = self.state.versions(of: subject).filter { !$0.isDeleted }
     if let number = submission.version { live = number == VersionKey.latest ? live.suffix(1) : live.filter { $0.key.number == number } }
     if let id = submission.id { live = live.filter { $0.id == id } }
+    // A version from before a default rule was set would be without that rule.
+    if submission.id == nil, self.state.hasContractSettings(subject) { submission.content.contract = self.state.contract(for: submission) }
     if let found = try self.findInheriting(&submission, among: live, allows) {
-      return RegistryDecision(try self.formatted(found, as: format, allows).json)
+      return RegistryDecision(request.fitted(try self.formatted(found, as: format, allows).json))
     }
 
     try subject.validate(allowsContext: false)
     try self.state.requireWritable(subject)
     if submission.content.contract.hasSensitiveProperties { throw .unsupported("encrypting 'sensitive' metadata") }
-    guard (self.state.mode(of: subject) == .importing) == (submission.id != nil) else {
+    guard [.importing, .forward].contains(self.state.mode(of: subject)) == (submission.id != nil) else {
       let reason: String = submission.id == nil ? "is in import mode, which needs an 'id'" : "is not in import mode"
       throw RegistryError(.notPermitted, "Subject '\(subject)' \(reason).")
     }
@@ -36,49 +48,56 @@ extension RegistryMachine {
       } else {
         try self.newVersion(&submission, isForced: request.flag("force"), allows)
       }
-    return RegistryDecision(try self.formatted(version, as: format, allows).json, records: self.records(adding: version))
+    let members: JSONMembers = try self.formatted(version, as: format, allows).json.asMembers ?? []
+    return RegistryDecision(request.fitted(.object(members + submission.warnings)), records: self.records(adding: version))
   }
 
   /// Tries the submission as it is, and then with the metadata and rules of the latest version, which it keeps.
-  private mutating func findInheriting(_ submission: inout Submission, among versions: [SchemaVersion], _ allows: Authorizer)
+  private func findInheriting(_ submission: inout Submission, among versions: [SchemaVersion], _ allows: Authorizer)
     throws(RegistryError) -> SchemaVersion?
   {
     if let found = try self.find(&submission, among: versions, allows) { return found }
-    let inherited: DataContract = submission.content.contract.inheriting(self.state.latest(of: submission.subject)?.content.contract)
+    let inherited: DataContract = self.state.contract(for: submission)
     guard submission.id == nil, inherited != submission.content.contract else { return nil }
     submission.content.contract = inherited
     return try self.find(&submission, among: versions, allows)
   }
 
-  private mutating func find(_ submission: inout Submission, among versions: [SchemaVersion], _ allows: Authorizer) throws(RegistryError)
+  private func find(_ submission: inout Submission, among versions: [SchemaVersion], _ allows: Authorizer) throws(RegistryError)
     -> SchemaVersion?
   {
     let candidates: [SchemaVersion] = versions.reversed().filter { submission.resembles($0.content) }
     // This needs no parser, so it also finds a migrated schema that is invalid here.
-    if let found = candidates.first(where: { $0.content.text.hasSameBytes(as: submission.content.text) }) { return found }
-    let schema: ParsedSchema = try submission.parsed(self.state, allows)
-    let text: String = submission.text(of: schema)
+    if let found = candidates.first(where: { $0.content.text.hasSameBytes(as: submission.content.text) }), submission.meansItsText {
+      return found
+    }
+    let text: String = try submission.parsed(self.state, allows).text
     if let found = candidates.first(where: { $0.content.text.hasSameBytes(as: text) }) { return found }
-    // A descriptor has no layout, and each registry prints it in its own way. Only the normalized forms are comparable.
-    let normalized: String? = submission.content.isSerialized ? schema.normalizedText : nil
+    var fault: RegistryError?
     for candidate in candidates {
-      guard let stored = try? self.cache.schema(of: candidate, in: self.state) else { continue }
-      if submission.text(of: stored).hasSameBytes(as: text) || normalized?.hasSameBytes(as: stored.normalizedText) == true {
-        return candidate
+      do throws(RegistryError) {
+        let stored: SchemaSummary = try self.reader.ask(self.state.source(of: candidate).summary)
+        if submission.matches(stored, of: candidate.key) || self.mutant.is(.ignoresMessageIndexes) && submission.hasText(of: stored) {
+          return candidate
+        }
+      } catch {
+        if error.code == .fault, !candidate.isDeleted { fault = error.comparing(with: candidate.key) }
       }
     }
+    // That version may be the same schema.
+    if let fault { throw fault }
     // Java's serializer sends the schema of a generated class, in which the referenced types are defined.
-    guard schema.format == .avro, submission.content.references.isEmpty, submission.id == nil else { return nil }
+    guard submission.content.format == .avro, submission.content.references.isEmpty, submission.id == nil else { return nil }
     for version in versions.reversed() where !version.isDeleted && version.content.canBeInlined {
       guard submission.content.contract.finds(version.content.contract),
-        let stored = try? self.cache.schema(of: version, in: self.state, inlines: true)
+        let stored = try? self.reader.ask(self.state.source(of: version, inlines: true).summary)
       else { continue }
-      if submission.text(of: stored).hasSameBytes(as: text) { return version }
+      if submission.matches(stored, of: version.key) { return version }
     }
     return nil
   }
 
-  private mutating func newVersion(_ submission: inout Submission, isForced: Bool, _ allows: Authorizer) throws(RegistryError)
+  private func newVersion(_ submission: inout Submission, isForced: Bool, _ allows: Authorizer) throws(RegistryError)
     -> SchemaVersion
   {
     let subject: Subject = submission.subject
@@ -103,11 +122,13 @@ extension RegistryMachine {
       }
     }
     let deleted: SchemaVersion? = try self.find(&submission, among: history.filter { $0.isDeleted }, allows)
-    if let same = deleted ?? self.version(with: content, in: subject) ?? self.version(with: submission.content, in: subject) {
+    let sent: SchemaContent = submission.meansItsText ? submission.content : content
+    if let same = deleted ?? self.version(with: content, in: subject) ?? self.version(with: sent, in: subject) {
       return same.copy(as: key)
     }
-    guard self.state.highestID < Int32.max else { throw RegistryError(.notPermitted, "The highest schema ID is in use.") }
-    return SchemaVersion(key: key, id: self.lastSkippedID + 1, guid: self.state.guid(of: content), content: content)
+    let last: Int = self.mutant.is(.forgetsLostIDs) ? self.lastSkippedID : max(self.lastSkippedID, self.lastLostID)
+    guard last < Int32.max else { throw RegistryError(.notPermitted, "The highest schema ID is in use.") }
+    return SchemaVersion(key: key, id: last + 1, guid: self.state.guid(of: content), content: content)
   }
 
   private var lastSkippedID: Int {
@@ -117,7 +138,7 @@ extension RegistryMachine {
     return self.state.highestID + max(0, min(gap, (Int(Int32.max) - self.state.highestID) / 2))
   }
 
-  private mutating func importedVersion(_ submission: inout Submission, id: Int, _ allows: Authorizer) throws(RegistryError)
+  private func importedVersion(_ submission: inout Submission, id: Int, _ allows: Authorizer) throws(RegistryError)
     -> SchemaVersion
   {
     let number: Int = submission.version ?? VersionKey.latest
@@ -125,12 +146,13 @@ extension RegistryMachine {
     if let existing = self.state[key], existing.id != id { throw RegistryError(.notPermitted, "The \(key) already has ID \(existing.id).") }
     let content: SchemaContent = try submission.storedContent(self.state, allows)
     let version: SchemaVersion = SchemaVersion(key: key, id: id, guid: self.state.guid(of: content), content: content)
-    if let entry = self.state.byID[version.schemaID].first, let owner = self.state[entry.key] {
-      if let same = try self.find(&submission, among: [owner], allows) { return same.copy(as: key) }
+    let owners: [SchemaVersion] = self.state.byID[version.schemaID].compactMap { self.state[$0.key] }
+    if !owners.isEmpty {
+      if let same = try self.find(&submission, among: owners, allows) { return same.copy(as: key) }
     } else if let fingerprint = self.state.retired[version.schemaID], fingerprint != version.fingerprint {
       // The deleted schema may have been stored in canonical form.
       var canonical: SchemaContent = content
-      canonical.text = try submission.text(of: submission.parsed(self.state, allows))
+      canonical.text = try submission.parsed(self.state, allows).text
       let restored: SchemaVersion = SchemaVersion(key: key, id: id, guid: self.state.guid(of: canonical), content: canonical)
       if restored.fingerprint == fingerprint { return restored }
     } else {

@@ -8,6 +8,10 @@ public enum RegistryMutant: String, Hashable, Sendable, CaseIterable {
   case reusesSchemaIDs
   /// An append that got no response counts as committed once the log has any batch at its offset.
   case trustsUnconfirmedAppend
+  /// New IDs follow those in the topic, although it is known to have lost some.
+  case forgetsLostIDs
+  /// Protobuf schemas with the same text share an ID, although they number their messages differently.
+  case ignoresMessageIndexes
 }
 
 extension RegistryMutant? {

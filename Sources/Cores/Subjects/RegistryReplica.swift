@@ -1,4 +1,5 @@
 import Model
+import Schemas
 
 /// One broker's registry. There is no leader: every broker reads `_schemas`, and appends on the condition that it has read all of it.
 ///
@@ -16,6 +17,7 @@ public struct RegistryReplica: Sendable {
     public var outdatedBroker: Int32?
     /// See `MetadataImage.schemaTakeoverCount`.
     public var takeoverCount: Int32?
+    public var usedIDs: UsedIDs?
 
     public init() {}
   }
@@ -52,14 +54,21 @@ public struct RegistryReplica: Sendable {
 
   public init(_ empty: RegistryMachine) { self.log = RegistryLog(empty) }
 
+  public func using(_ service: @escaping SchemaService.Transport) -> RegistryReplica {
+    var copy: RegistryReplica = self
+    copy.log.machine.reader = SchemaReader(service: service)
+    copy.log.former?.reader = SchemaReader(service: service)
+    return copy
+  }
+
   /// An ID never changes its meaning. And while the log is unavailable, serializers go on with the schemas that are known.
-  public mutating func knownResponse(to request: RegistryRequest, hasReadFailed: Bool, allows: Authorizer) -> RegistryDecision? {
+  public func knownResponse(to request: RegistryRequest, hasReadFailed: Bool, allows: Authorizer) -> RegistryDecision? {
     guard self.log.readAt != nil, request.isLookupByID || hasReadFailed else { return nil }
     let known: RegistryDecision = self.log.machine.decide(request, allows: allows)
     return known.isFound ? known : nil
   }
 
-  public mutating func response(to request: RegistryRequest, hasReadFailed: Bool, allows: Authorizer) -> Response {
+  public func response(to request: RegistryRequest, hasReadFailed: Bool, allows: Authorizer) -> Response {
     if self.log.readAt == nil, !hasReadFailed { return .readAgain }
     if let known = self.log.former?.decide(request, allows: allows), known.isFound { return .ready(known) }
     let decision: RegistryDecision = self.log.machine.decide(request, allows: allows)
@@ -73,6 +82,7 @@ public struct RegistryReplica: Sendable {
     if let known = self.backup, self.log.offset < known.end { self.backup?.lastLostUpload = known.lastUpload }
     let causes: [String] = [cluster.takeoverCount?.description, self.backup?.lastLostUpload?.description].compactMap { $0 }
     self.log.machine.takeover = causes.isEmpty ? nil : "\(self.log.head?.id ?? .zero)-\(causes.joined(separator: "-"))"
+    self.log.machine.lastLostID = max(self.log.highestSeenID, cluster.usedIDs?.lastLostID(in: self.usedIDs) ?? 0)
     let decision: RegistryDecision = self.log.machine.decide(request, allows: allows)
     if decision.records.isEmpty { return .done(decision) }
     if let node = cluster.outdatedBroker {
@@ -81,6 +91,27 @@ public struct RegistryReplica: Sendable {
     guard let head = self.log.head else { return Self.creation(in: cluster) }
     self.log.attempt = (self.log.offset, decision, false)
     return .append(decision, at: self.log.offset, head)
+  }
+
+  /// Takes over the `nextWrite` of a copy, which may have taken long. If the log has changed meanwhile, it must be decided again.
+  public mutating func adopt(_ write: Write, of copy: RegistryReplica) -> Write {
+    guard self.log.offset == copy.log.offset, self.log.head == copy.log.head else { return .readAgain }
+    (self.log.attempt, self.backup) = (copy.log.attempt, copy.backup)
+    return write
+  }
+
+  private var usedIDs: UsedIDs { UsedIDs(topicID: self.log.head?.id ?? .zero, id: self.log.machine.state.highestID) }
+
+  /// What to store instead of this note, if anything.
+  public func renewal(of stored: UsedIDs?, isDue: Bool = false) -> UsedIDs? {
+    let limit: Int = stored.map { max($0.id + (isDue ? 0 : UsedIDs.step), $0.lastLostID(in: self.usedIDs)) } ?? 0
+    return self.log.readAt != nil && self.usedIDs.id > limit ? self.usedIDs : nil
+  }
+
+  /// For an operator. The note must be older than the last read of the log.
+  public func warnings(given stored: UsedIDs?) -> [String] {
+    guard self.log.readAt != nil, let stored, self.usedIDs.id < stored.id else { return self.log.warnings }
+    return self.log.warnings + ["\(TopicName.schemas) has lost schemas, such as ID \(stored.id), so their records cannot be decoded"]
   }
 
   public mutating func endWrite() { self.log.attempt = nil }

@@ -9,6 +9,8 @@ public struct RegistryRequest: Sendable {
   let route: Result<RegistryRoute, RegistryError>
   private var query: [(name: String, value: String)] = []
   private let body: [UInt8]
+  /// Confluent's Java client before 6.1.2 fails on a member that it does not know.
+  public var isFromOldJavaClient: Bool = false
 
   /// The target is the path and the query, as in the request line. The body is not parsed yet.
   public init(method: String, target: String, body: [UInt8]) {
@@ -27,7 +29,16 @@ public struct RegistryRequest: Sendable {
         segments.append(try Self.decoded(segment, isQuery: false))
       }
       if segments.last == "" { segments.removeLast() }
-      route = .success(try RegistryRoute(method: method, path: segments))
+      var context: [UInt8] = []
+      if segments.first == "contexts", segments.count > (method == "DELETE" ? 2 : 1) {
+        let scope: Subject = Subject(contextName: segments[1])
+        (context, segments) = (scope.context, Array(segments[2...]))
+        for name in ["subject", "subjectPrefix"] {
+          let value: String = self.query.first { $0.name == name }?.value ?? ""
+          if !value.hasPrefix(":."), !value.hasPrefix(":*:") { self.query.insert((name, ":\(scope.contextName):\(value)"), at: 0) }
+        }
+      }
+      route = .success(try RegistryRoute(method: method, path: segments, context: context))
     } catch {
       route = .failure(error)
     }
@@ -37,6 +48,20 @@ public struct RegistryRequest: Sendable {
   public var isLookupByID: Bool {
     if case .success(.schemaOfGUID) = self.route { return true }
     return if case .success(.schema) = self.route { !self.flag("fetchMaxId") } else { false }
+  }
+
+  /// Whether the decision may ask the `SchemaService`.
+  public var mayParse: Bool { !self.body.isEmpty || self["format"] != nil }
+
+  /// Leaves out what an old client would fail on. Metadata and rules stay: a client that skipped them could write a secret in the clear.
+  func fitted(_ response: JSONValue) -> JSONValue {
+    guard self.isFromOldJavaClient, response["metadata"] ?? response["ruleSet"] == nil else { return response }
+    if let elements = response.asArray { return .array(elements.map(self.fitted)) }
+    guard let members = response.asMembers else { return response }
+    if case .success(.change(.register)) = self.route { return .object(members.filter { $0.0 == "id" }) }
+    var unknown: [String] = ["guid", "deleted", "warnings"]
+    if case .success(.schema) = self.route { unknown += ["subject", "version"] }
+    return .object(members.filter { !unknown.contains($0.0) })
   }
 
   /// Whether the decision may have records. Registering a schema that the subject already has yields none.
@@ -57,16 +82,16 @@ public struct RegistryRequest: Sendable {
     return json
   }
 
-  /// Applies `offset` and `limit`. A negative limit means all.
+  /// Applies `offset` and `limit`. A limit below 1 means all.
   func page<Item>(_ items: [Item], as json: (Item) -> JSONValue) throws(RegistryError) -> JSONValue {
     guard let offset = Int(self["offset"] ?? "0"), offset >= 0, let limit = Int(self["limit"] ?? "-1") else {
       throw RegistryError(.badRequest, "'offset' and 'limit' must be integers, and 'offset' must not be negative.")
     }
-    return .array(items.dropFirst(min(offset, items.count)).prefix(limit < 0 ? items.count : min(limit, items.count)).map(json))
+    return .array(items.dropFirst(min(offset, items.count)).prefix(limit <= 0 ? items.count : min(limit, items.count)).map(json))
   }
 
   func rejectUnsupportedParameters() throws(RegistryError) {
-    for name in ["findTags", "ruleType", "referenceFormat", "reference_format", "aliases", "recursive"] {
+    for name in ["findTags", "aliases"] {
       if let value = self[name]?.lowercased(), value != "false", value != "default" { throw .unsupported("the parameter '\(name)'") }
     }
   }

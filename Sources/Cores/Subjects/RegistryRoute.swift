@@ -1,6 +1,7 @@
 /// The operation that a method and a path name.
 enum RegistryRoute {
   case root, types, associations, contexts, subjects, schemas
+  case metadata(String)
   case schema(id: Int, isBare: Bool)
   case subjectsOfID(Int)
   case versionsOfID(Int)
@@ -28,22 +29,22 @@ enum RegistryRoute {
     case deleteMode(Subject)
   }
 
-  init(method: String, path: [String]) throws(RegistryError) {
+  init(method: String, path: [String], context: [UInt8]) throws(RegistryError) {
     let method: String = method == "HEAD" ? "GET" : method
-    if let route = try Self.match(method, path) {
+    if let route = try Self.match(method, path, context) {
       self = route
     } else if path.first?.hasPrefix("associations") == true {
       throw .unsupported("associations")
-    } else if ["GET", "POST", "PUT", "DELETE"].contains(where: { (try? Self.match($0, path)) != nil }) {
+    } else if ["GET", "POST", "PUT", "DELETE"].contains(where: { (try? Self.match($0, path, context)) != nil }) {
       throw RegistryError(.methodNotAllowed, "HTTP 405 Method Not Allowed")
     } else {
       throw RegistryError(.notFound, "HTTP 404 Not Found: this registry does not support the path.")
     }
   }
 
-  private static func match(_ method: String, _ path: [String]) throws(RegistryError) -> RegistryRoute? {
+  private static func match(_ method: String, _ path: [String], _ context: [UInt8]) throws(RegistryError) -> RegistryRoute? {
     // From `start` on, every second segment is an argument.
-    let start: Int = path.first == "schemas" || path.first == "compatibility" ? 2 : 1
+    let start: Int = ["schemas", "compatibility", "v1"].contains(path.first) ? 2 : 1
     var (pattern, arguments): (String, [String]) = (method, [])
     for (index, segment) in path.enumerated() {
       let isArgument: Bool = index == start || index == start + 2
@@ -51,10 +52,11 @@ enum RegistryRoute {
       pattern += isArgument ? " *" : " " + segment
     }
     let name: String = arguments.first ?? ""
-    let subject: Subject = Subject(name)
+    let subject: Subject = Subject(name, in: context)
     func key() throws(RegistryError) -> VersionKey { VersionKey(subject: subject, number: try Self.versionNumber(arguments.last ?? "")) }
     switch pattern {
     case "GET", "POST": return .root
+    case "GET v1 metadata *": return .metadata(name)
     case "GET schemas": return .schemas
     case "GET schemas types": return .types
     case "GET schemas ids *": return Int(name).map { .schema(id: $0, isBare: false) }
@@ -84,9 +86,7 @@ enum RegistryRoute {
     case "DELETE mode", "DELETE mode *": return .change(.deleteMode(subject))
     case "GET contexts": return .contexts
     case "DELETE contexts *": return .change(.deleteContext(Subject(contextName: name)))
-    default:
-      if path.first == "contexts", path.count > 2 { throw .unsupported("a context in the URL: name the subject ':.context:name'") }
-      return pattern.hasPrefix("GET associations * ") ? .associations : nil
+    default: return pattern.hasPrefix("GET associations * ") ? .associations : nil
     }
   }
 
@@ -98,12 +98,30 @@ enum RegistryRoute {
     return Int(number)
   }
 
+  /// Settings keep their subject, or an alias could never be changed.
+  func replacingSubject(_ replace: (Subject) -> Subject) -> RegistryRoute {
+    func moved(_ key: VersionKey) -> VersionKey { VersionKey(subject: replace(key.subject), number: key.number) }
+    return switch self {
+    case .versions(let subject): .versions(replace(subject))
+    case .version(let key, let isBare): .version(moved(key), isBare: isBare)
+    case .versionWithMetadata(let subject): .versionWithMetadata(replace(subject))
+    case .referrers(let key): .referrers(moved(key))
+    case .lookUp(let subject): .lookUp(replace(subject))
+    case .check(let subject, let version): .check(replace(subject), version: version)
+    case .change(.register(let subject)): .change(.register(replace(subject)))
+    // Whoever deletes an alias hardly means its target's schemas.
+    case .change, .root, .metadata, .types, .associations, .contexts, .subjects, .schemas, .schema, .subjectsOfID, .versionsOfID,
+      .schemaOfGUID, .idsOfGUID, .config, .mode:
+      self
+    }
+  }
+
   var writes: Bool { if case .change = self { true } else { false } }
 
   /// Nil if the response reveals nothing, or is filtered by subject.
   var permission: RegistryPermission? {
     switch self {
-    case .root, .types, .associations, .subjects, .schemas, .schema, .subjectsOfID, .versionsOfID, .schemaOfGUID, .idsOfGUID: nil
+    case .root, .metadata, .types, .associations, .subjects, .schemas, .schema, .subjectsOfID, .versionsOfID, .schemaOfGUID, .idsOfGUID: nil
     case .contexts: .describeRegistry
     case .versions(let subject), .versionWithMetadata(let subject), .lookUp(let subject), .check(let subject, _):
       .read(subject: subject.description)

@@ -21,6 +21,7 @@ extension RegistryState {
       let versions: [SchemaVersion] = self.versions(of: subject).filter { listsDeleted || !$0.isDeleted }
       listed += versions.suffix(isLatestOnly ? 1 : versions.count)
     }
+    if let type = request["ruleType"] { listed.removeAll { !$0.content.contract.hasRule(ofType: type) } }
     return try request.page(listed) { $0.json }
   }
 
@@ -55,7 +56,7 @@ extension RegistryState {
 
   /// The parameter `subject` selects the context. A plain name is also looked for in the other contexts.
   func version(id: Int, _ request: RegistryRequest, _ allows: Authorizer) throws(RegistryError) -> SchemaVersion {
-    let subject: Subject = Subject(request["subject"] ?? "")
+    let subject: Subject = self.target(ofAlias: Subject(request["subject"] ?? ""))
     var entries: [VersionIndex<SchemaID>.Entry] = self.byID[SchemaID(context: subject.context, number: id)]
     if self.contexts.count > 1, subject.context.isEmpty, entries.isEmpty || !subject.name.isEmpty {
       for context in self.contexts.sorted() {
@@ -65,7 +66,24 @@ extension RegistryState {
         break
       }
     }
+    // The subject's own version comes first. Of different texts, the registry that allowed them served the last.
+    let last: VersionKey? = entries.first.flatMap { self.disputed[SchemaID(context: $0.key.subject.context, number: id)] }
+    let best: Int? = entries.firstIndex { $0.key.subject.name == subject.name } ?? entries.firstIndex { $0.key == last }
+    if let best, let version = self[entries[best].key], allows(version.readPermission) { return version }
     return try self.firstReadable(entries, name: String(id), allows)
+  }
+
+  /// Whether a record may carry this ID. A soft-deleted version counts, because it still decodes. A name that ends with `*` is a prefix.
+  public func has(_ tag: SchemaTag, inAnyOf subjects: [String]) -> Bool {
+    (subjects + subjects.map { self.target(ofAlias: Subject($0)).description }).contains { text in
+      let isPrefix: Bool = text.hasSuffix("*")
+      let subject: Subject = Subject(String(text.dropLast(isPrefix ? 1 : 0)))
+      let entries: [(id: Int, key: VersionKey)] =
+        if case .id(let id) = tag { self.byID[SchemaID(context: subject.context, number: Int(id))] } else { self.byGUID[tag.description] }
+      return entries.contains {
+        isPrefix ? $0.key.subject.context == subject.context && $0.key.subject.name.starts(with: subject.name) : $0.key.subject == subject
+      }
+    }
   }
 
   func version(guid: String, _ allows: Authorizer) throws(RegistryError) -> SchemaVersion {

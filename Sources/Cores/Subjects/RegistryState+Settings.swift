@@ -31,6 +31,8 @@ enum RegistryMode: String {
   case readOnlyOverride = "READONLY_OVERRIDE"
   /// Registrations bring their IDs, and compatibility is not checked.
   case importing = "IMPORT"
+  /// Like `importing`. Only another registry sets it.
+  case forward = "FORWARD"
 
   init(_ json: JSONValue) throws(RegistryError) {
     guard let mode = Self(rawValue: json.asString?.uppercased() ?? "") else {
@@ -55,12 +57,33 @@ extension RegistryState {
       ? .readOnlyOverride : chain.first ?? .readWrite
   }
 
+  /// The subject itself, unless it is an alias. Only one is followed.
+  func target(ofAlias subject: Subject) -> Subject {
+    guard !subject.name.isEmpty, let name = self.configs[subject]?["alias"]?.asString, !name.isEmpty else { return subject }
+    return Subject(name, in: subject.context)
+  }
+
+  private static func contract(_ prefix: String, in config: JSONValue) -> DataContract {
+    DataContract(metadata: config.member(prefix + "Metadata"), ruleSet: config.member(prefix + "RuleSet"))
+  }
+
+  func hasContractSettings(_ subject: Subject) -> Bool {
+    ["default", "override"].contains { Self.contract($0, in: self.config(of: subject)) != DataContract() }
+  }
+
+  /// The metadata and rules that a new version gets.
+  func contract(for submission: Submission) -> DataContract {
+    let own: DataContract = submission.content.contract.inheriting(self.latest(of: submission.subject)?.content.contract)
+    let config: JSONValue = self.config(of: submission.subject)
+    return Self.contract("default", in: config).merged(with: own).merged(with: Self.contract("override", in: config))
+  }
+
   func requireWritable(_ scope: Subject) throws(RegistryError) {
     guard [.readOnly, .readOnlyOverride].contains(self.mode(of: scope)) else { return }
     throw RegistryError(.notPermitted, (scope == .defaultContext ? "The registry" : "Subject '\(scope)'") + " is in read-only mode.")
   }
 
-  /// Another registry may have stored a setting that this one cannot apply, such as a default rule that encrypts fields.
+  /// Another registry may have stored a setting that this one cannot apply.
   func requireSupportedConfig(_ subject: Subject) throws(RegistryError) {
     for (name, value) in self.config(of: subject).asMembers ?? [] where !Self.supports(name, value) {
       throw .unsupported("the setting '\(name)', which applies to subject '\(subject)': set it to null")
@@ -70,11 +93,12 @@ extension RegistryState {
   private static func supports(_ name: String, _ value: JSONValue) -> Bool {
     switch name {
     case "compatibilityLevel": true
-    case "compatibilityGroup": value.asString.map { $0.utf8.count <= Subject.bytesMax } ?? false
-    case "normalize", "validateNewSchemas": value == true || value == false
-    case "compatibilityPolicy": value == "STRICT"
-    case "validateFields", "validateRules": value == false
-    case "alias": value == ""
+    case "compatibilityGroup", "alias", "aliasForDeks": value.asString.map { $0.utf8.count <= Subject.bytesMax } ?? false
+    case "normalize", "validateNewSchemas", "validateFields", "validateRules": value == true || value == false
+    case "compatibilityPolicy": ["STRICT", "LENIENT"].contains(value.asString?.uppercased())
+    case "defaultMetadata", "overrideMetadata":
+      (try? DataContract(metadata: value).validate()) != nil && !DataContract(metadata: value).hasSensitiveProperties
+    case "defaultRuleSet", "overrideRuleSet": (try? DataContract(ruleSet: value).validate()) != nil
     default: false
     }
   }
@@ -94,7 +118,11 @@ extension RegistryState {
   }
 
   /// Settings that the body leaves out keep their values. Null removes one.
-  func planConfig(_ scope: Subject, _ body: JSONValue) throws(RegistryError) -> RegistryDecision {
+  func planConfig(_ scope: Subject, _ body: JSONValue, _ allows: Authorizer) throws(RegistryError) -> RegistryDecision {
+    // Otherwise it could steer another user's registrations there.
+    if let alias = body["alias"]?.asString, !alias.isEmpty {
+      try RegistryPermission.write(subject: Subject(alias, in: scope.context).description).require(allows)
+    }
     try scope.validate(allowsContext: true)
     try self.requireWritable(scope)
     var config: JSONValue = self.configs[scope] ?? .object([])
@@ -104,6 +132,8 @@ extension RegistryState {
       let name: String = field == "compatibility" ? "compatibilityLevel" : field
       if value == .null {
         config = config.setting(name, to: nil)
+      } else if let flag = value.asString.flatMap(Bool.init), !Self.supports(name, value), Self.supports(name, .bool(flag)) {
+        config = config.setting(name, to: .bool(flag))
       } else if Self.supports(name, value) {
         config = config.setting(name, to: name == "compatibilityLevel" ? .string(try CompatibilityLevel(value).rawValue) : value)
       } else {
@@ -123,7 +153,10 @@ extension RegistryState {
 
   func planMode(_ scope: Subject, _ request: RegistryRequest, _ allows: Authorizer) throws(RegistryError) -> RegistryDecision {
     try scope.validate(allowsContext: true)
-    let mode: RegistryMode = try RegistryMode(request.json()["mode"] ?? .null)
+    let value: JSONValue? = try request.json()["mode"]
+    if case .null? = value { return RegistryDecision(.object([]), records: self.tombstones(for: .mode(scope))) }
+    let mode: RegistryMode = try RegistryMode(value ?? .null)
+    if mode == .forward { throw RegistryError(.invalidMode, "This registry forwards nothing. Use the mode IMPORT.") }
     if mode == .importing {
       try RegistryPermission.alterRegistry.require(allows)
       guard request.flag("force") || self.mode(of: scope) == mode || self.subjects(in: scope).allSatisfy({ self.latest(of: $0) == nil })
@@ -133,9 +166,10 @@ extension RegistryState {
     return RegistryDecision(.object(members), records: [RecordKey.mode(scope).record(Self.naming(scope) + members)])
   }
 
-  func planModeDeletion(_ scope: Subject) throws(RegistryError) -> RegistryDecision {
-    guard let old = try? self.describeMode(scope, inherits: false) else { throw .missing(scope) }
-    return RegistryDecision(old, records: self.tombstones(for: .mode(scope)))
+  func planModeDeletion(_ scope: Subject, isRecursive: Bool) throws(RegistryError) -> RegistryDecision {
+    guard let old = (try? self.describeMode(scope, inherits: false)) ?? (isRecursive ? .object([]) : nil) else { throw .missing(scope) }
+    let inner: [Subject] = isRecursive ? self.modes.keys.filter { $0.parent == scope && $0 != scope }.sorted() : []
+    return RegistryDecision(old, records: (inner + [scope]).flatMap { self.tombstones(for: .mode($0)) })
   }
 
   private static func naming(_ scope: Subject) -> JSONMembers { scope == .defaultContext ? [] : [("subject", .string(scope.description))] }

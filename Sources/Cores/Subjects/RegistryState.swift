@@ -23,8 +23,9 @@ public struct RegistryState: Sendable {
   private(set) var retired: [SchemaID: String] = [:]
   /// The restores and promotions after which IDs have been skipped. See `RegistryMachine.takeover`.
   private(set) var takeovers: Set<String> = []
-  /// Grows when a version is removed or replaced, which outdates parsed schemas.
-  private(set) var removalCount: Int = 0
+  /// IDs that stand for different texts, each with the version that was written last.
+  private(set) var disputed: [SchemaID: VersionKey] = [:]
+  var races: WriteRaces = WriteRaces()
 
   /// Ascending and never empty.
   private var histories: [Subject: [SchemaVersion]] = [:]
@@ -32,15 +33,13 @@ public struct RegistryState: Sendable {
   private var spellings: [RecordKey: Set<[UInt8]>] = [:]
   /// Versions that are in the log without a tombstone, and that another record hides.
   private var hidden: [VersionKey: SchemaID] = [:]
-  /// Redpanda puts the expected offset into a key, as `seq`. Of the keys with the same one, only the first counts.
-  private var sequenceWinners: [Int: [UInt8]] = [:]
   private let md5: @Sendable ([UInt8]) -> [UInt8]
 
   public init(md5: @escaping @Sendable ([UInt8]) -> [UInt8]) { self.md5 = md5 }
 
   /// Applies the next record of the log. Returns the reason if the record is skipped.
   @discardableResult
-  public mutating func replay(key: [UInt8], value: [UInt8]?) -> String? {
+  public mutating func replay(key: [UInt8], value: [UInt8]?, at offset: Int64? = nil) -> String? {
     guard let keyJSON = JSONValue(objectIn: key) else { return "the key is not a JSON object" }
     do throws(RegistryError) {
       let meaning: RecordKey = try RecordKey(keyJSON)
@@ -54,14 +53,13 @@ public struct RegistryState: Sendable {
       if key != meaning.bytes { self.spellings[meaning, default: []].insert(key) }
       guard let json = JSONValue(objectIn: value) else { return "the value is not a JSON object" }
       if case .schema = meaning, let id = json["id"]?.asInt { self.highestID = max(self.highestID, id) }
-      if let sequence = keyJSON["seq"]?.asInt {
-        guard self.sequenceWinners[sequence, default: key] == key else {
-          if case .schema(let version) = meaning, let id = json["id"]?.asInt { self.hide(version, id: id) }
-          return "an earlier record has the sequence number \(sequence)"
-        }
-        self.sequenceWinners[sequence] = key
+      if let sequence = keyJSON["seq"]?.asInt, !self.races.admits(key, sequence: sequence, at: offset) {
+        if case .schema(let version) = meaning, let id = json["id"]?.asInt { self.hide(version, id: id) }
+        return WriteRaces.reason
       }
-      try self.apply(meaning, json)
+      // Only Redpanda and Karapace write these, and neither compares the texts under an ID.
+      let mayDiffer: Bool = keyJSON.asMembers?.last?.0 != "magic" || ["schemaType", "references"].contains(json.asMembers?.last?.0)
+      try self.apply(meaning, json, mayDiffer: mayDiffer)
       return nil
     } catch {
       return error.message
@@ -80,9 +78,9 @@ public struct RegistryState: Sendable {
     }
   }
 
-  private mutating func apply(_ key: RecordKey, _ value: JSONValue) throws(RegistryError) {
+  private mutating func apply(_ key: RecordKey, _ value: JSONValue, mayDiffer: Bool) throws(RegistryError) {
     switch key {
-    case .schema(let version): try self.insert(version, value)
+    case .schema(let version): try self.insert(version, value, mayDiffer: mayDiffer)
     case .config(let subject):
       if let level = value.member("compatibilityLevel") { _ = try CompatibilityLevel(level) }
       self.configs[subject] = .object(value.sortedMembers.filter { !["subject", "offset", "ts"].contains($0.0) && $0.1 != .null })
@@ -112,21 +110,26 @@ public struct RegistryState: Sendable {
     }
   }
 
-  private mutating func insert(_ key: VersionKey, _ value: JSONValue) throws(RegistryError) {
+  private mutating func insert(_ key: VersionKey, _ value: JSONValue, mayDiffer: Bool) throws(RegistryError) {
     guard let id = value["id"]?.asInt, id >= 0 else { throw RegistryError(.storeFailed, "\(key) has no valid ID") }
-    let content: SchemaContent = try SchemaContent(value)
+    let content: SchemaContent = try SchemaContent(value, isStored: true)
     let digest: String? = value["md5"]?.asString
     let guid: String = digest.flatMap(Self.guid(base64:)) ?? self.guid(of: content)
     var version: SchemaVersion = SchemaVersion(key: key, id: id, guid: guid, content: content, digest: digest)
     version.isDeleted = value["deleted"] == true
     if let entry = self.byID[version.schemaID].first(where: { $0.key != key }), let other = self[entry.key] {
-      guard other.content.text.hasSameBytes(as: content.text) else {
-        self.hide(key, id: id)
-        throw RegistryError(.storeFailed, "\(key) has ID \(id), which belongs to another schema")
+      if other.content.text.hasSameBytes(as: content.text) {
+        // Versions with one ID share the memory of the text.
+        version.content.text = other.content.text
+      } else if !other.content.isReprint(of: content) {
+        guard mayDiffer || version.isDeleted || self.disputed[version.schemaID] != nil else {
+          self.hide(key, id: id)
+          throw RegistryError(.storeFailed, "\(key) has ID \(id), which belongs to another schema")
+        }
+        self.disputed[version.schemaID] = version.isDeleted ? self.disputed[version.schemaID] ?? other.key : key
       }
-      // Versions with one ID share the memory of the text.
-      version.content.text = other.content.text
     }
+    self.contexts.insert(key.subject.parent)
     self.remove(key)
     let position: Int = self.position(of: key)
     self.histories[key.subject, default: []].insert(version, at: position)
@@ -140,7 +143,6 @@ public struct RegistryState: Sendable {
     self.histories[key.subject, default: []].remove(at: position)
     if self.versions(of: key.subject).isEmpty { self.histories[key.subject] = nil }
     self.index(version, isPresent: false)
-    self.removalCount += 1
   }
 
   private mutating func hide(_ key: VersionKey, id: Int) {

@@ -4,7 +4,7 @@ import Schemas
 /// One entry of a schema's `references`.
 struct SchemaReference: Equatable {
   let name: String
-  let subject: String
+  var subject: String
   var version: Int
 
   func target(from referrer: Subject) -> VersionKey {
@@ -24,14 +24,17 @@ struct SchemaContent: Equatable {
   var references: [SchemaReference] = []
   var contract: DataContract
 
-  init(_ json: JSONValue) throws(RegistryError) {
+  /// Confluent's registry leaves empty strings out of its records.
+  init(_ json: JSONValue, isStored: Bool = false) throws(RegistryError) {
     guard let text = json["schema"]?.asString else { throw .invalid("'schema' must be a string") }
     guard let type = (json.member("schemaType") ?? "").asString else { throw .invalid("'schemaType' must be a string") }
     guard let entries = (json.member("references") ?? .array([])).asArray else { throw .invalid("'references' must be an array") }
     (self.type, self.text) = (type.isEmpty ? SchemaFormat.avro.rawValue : type, text)
     self.contract = DataContract(metadata: json.member("metadata"), ruleSet: json.member("ruleSet"))
     for entry in entries {
-      guard let name = entry["name"]?.asString, let subject = entry["subject"]?.asString, let version = entry["version"]?.asInt else {
+      guard let name = entry["name"]?.asString ?? (isStored ? "" : nil), let subject = entry["subject"]?.asString,
+        let version = entry["version"]?.asInt
+      else {
         throw .invalid("a reference needs 'name', 'subject' and 'version'")
       }
       self.references.append(SchemaReference(name: name, subject: subject, version: version))
@@ -68,6 +71,16 @@ struct SchemaContent: Equatable {
     return bytes + self.contract.hashedBytes
   }
 
+  /// Whether the texts differ only in spaces and in the order of JSON's members. That needs no schema parser.
+  func isReprint(of other: SchemaContent) -> Bool {
+    func sorted(_ value: JSONValue) -> JSONValue {
+      if value.asMembers != nil { return .object(value.sortedMembers.map { ($0, sorted($1)) }) }
+      return value.asArray.map { .array($0.map(sorted)) } ?? value
+    }
+    func essence(_ text: String) -> [UInt8] { (try? JSONParser.parse(text)).map { sorted($0).bytes } ?? text.utf8.filter { $0 > 0x20 } }
+    return self.text.hasSameBytes(as: other.text) || essence(self.text) == essence(other.text)
+  }
+
   static func == (a: Self, b: Self) -> Bool {
     a.type == b.type && a.text.hasSameBytes(as: b.text) && a.references == b.references && a.contract == b.contract
   }
@@ -96,6 +109,16 @@ struct SchemaVersion {
     members += self.content.members
     members.append(("deleted", .bool(self.isDeleted)))
     return RecordKey.schema(self.key).record(members)
+  }
+
+  /// Applies the parameter `referenceFormat`.
+  func qualified(_ request: RegistryRequest) -> SchemaVersion {
+    guard request["referenceFormat"] == "qualified", !self.key.subject.context.isEmpty else { return self }
+    var version: SchemaVersion = self
+    for (index, reference) in self.content.references.enumerated() where !reference.subject.hasPrefix(":.") {
+      version.content.references[index].subject = reference.target(from: self.key.subject).subject.description
+    }
+    return version
   }
 
   /// The form of a response.

@@ -22,7 +22,7 @@ struct Subject: Hashable, Comparable, CustomStringConvertible {
     (self.context, self.name) = (end == 2 ? [] : Array(bytes[1..<end]), Array(bytes.dropFirst(end + 1)))
   }
 
-  init(contextName: String) { self = Subject(contextName.utf8.first == UInt8(ascii: ".") ? ":\(contextName)" : ":.\(contextName)").parent }
+  init(contextName: String) { self = Subject(":." + contextName.trimmingPrefix(":").trimmingPrefix(".")).parent }
 
   var parent: Subject { Subject("", in: self.context) }
   var contextName: String { self.context.isEmpty ? "." : String(decoding: self.context, as: UTF8.self) }

@@ -35,6 +35,7 @@ public enum ConsoleAction: String, Hashable, Sendable {
   case setQuotas = "quotas"
   case subscribe = "subscriptions"
   case unsubscribe = "subscriptions/delete"
+  case registerSchema = "schemas"
 }
 
 /// The query parameters of a view, or the members of an action's body. Null counts as absent.
@@ -45,11 +46,11 @@ public struct ConsoleArguments: Hashable, Sendable {
 
   private subscript(name: String) -> JSONValue? { self.object[name] == .null ? nil : self.object[name] }
 
-  /// The protocol carries no longer strings.
-  public func optionalText(_ name: String) throws(ConsoleRefusal) -> String? {
+  /// By default, the longest string that the protocol carries.
+  public func optionalText(_ name: String, byteCountMax: Int = 32_767) throws(ConsoleRefusal) -> String? {
     guard let value = self[name] else { return nil }
-    guard case .string(let text) = value, text.utf8.count <= Int16.max else {
-      throw ConsoleRefusal(400, "'\(name)' must be a string of at most 32767 bytes")
+    guard case .string(let text) = value, text.utf8.count <= byteCountMax else {
+      throw ConsoleRefusal(400, "'\(name)' must be a string of at most \(byteCountMax) bytes")
     }
     return text
   }

@@ -318,7 +318,8 @@ public final class Broker: RequestHandler {
     tiering.readManifest(of: key, timeout: timeout, done)
   }
   /// For `apus cluster status`. Empty if the schema registry works.
-  public func noteRegistryProblem(_ problem: String) { self.node.registryProblem.withLock { $0 = problem } }
+  public func noteRegistry(problem: String, warning: String) { self.node.registryStatus.withLock { $0 = (problem, warning) } }
+  public var schemas: KnownSchemas { self.node.schemas }
 
   /// This broker's share of the mirrors. Nil without any. Blocks.
   public var mirrorMeasures: (status: DescribeMirrorsResponse, copiedBytes: [(name: String, count: UInt64)])? {

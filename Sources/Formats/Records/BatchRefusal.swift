@@ -14,6 +14,8 @@ public struct BatchRefusal: Error, Hashable, Sendable, CustomStringConvertible {
   public var code: ErrorCode
   public var message: String
   public var records: [RecordRefusal]
+  /// Its only fault is a schema ID that is not known for the topic, and that may be new.
+  public var dependsOnRegistry: Bool = false
 
   public init(_ code: ErrorCode, _ message: String, records: [RecordRefusal] = []) {
     (self.code, self.message, self.records) = (code, message, records)

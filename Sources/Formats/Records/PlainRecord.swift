@@ -6,6 +6,8 @@ struct PlainRecord: Hashable {
   let timestampDelta: Int
   let offsetDelta: Int
   let hasKey: Bool
+  let keyRange: Range<Int>?
+  let valueRange: Range<Int>?
   /// The position behind the record.
   let end: Int
 
@@ -27,17 +29,21 @@ struct PlainRecord: Hashable {
     let offsetDelta = Self.short(&cursor)
     let keyByteCount = Self.short(&cursor)
     guard timestampDelta | offsetDelta | keyByteCount >= 0 else { return nil }
+    let keyStart = cursor - start
     // Zigzag: 1 is -1, the null; other odd numbers are negative lengths.
     if keyByteCount & 1 == 0 { cursor += keyByteCount >> 1 } else if keyByteCount != 1 { return nil }
     // The value's length in one or two bytes, and at least the count of headers behind it.
     guard end - cursor >= 2 else { return nil }
     let valueByteCount = Self.short(&cursor)
     guard valueByteCount >= 0 else { return nil }
+    let valueStart = cursor - start
     if valueByteCount & 1 == 0 { cursor += valueByteCount >> 1 } else if valueByteCount != 1 { return nil }
     guard end - cursor == 1, cursor.load(as: UInt8.self) == 0 else { return nil }
     self.timestampDelta = (timestampDelta >> 1) ^ -(timestampDelta & 1)
     self.offsetDelta = (offsetDelta >> 1) ^ -(offsetDelta & 1)
     self.hasKey = keyByteCount != 1
+    self.keyRange = keyByteCount == 1 ? nil : Range(uncheckedBounds: (keyStart, keyStart &+ keyByteCount >> 1))
+    self.valueRange = valueByteCount == 1 ? nil : Range(uncheckedBounds: (valueStart, valueStart &+ valueByteCount >> 1))
     self.end = end - start
   }
 

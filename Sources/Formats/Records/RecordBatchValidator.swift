@@ -18,7 +18,7 @@ public struct RecordBatchValidator: Hashable, Sendable {
   ///   - produceVersion: of the request: zstd may be used from 7 on (KIP-110).
   ///   - now: the broker's clock, for the timestamp rules and LogAppendTime.
   public func validate(
-    _ records: ByteBuffer?, produceVersion: Int16, now: Timestamp, workspace: RecordWorkspace
+    _ records: ByteBuffer?, produceVersion: Int16, now: Timestamp, workspace: RecordWorkspace, schemas: SchemaIDCheck.Rules? = nil
   ) throws(BatchRefusal) -> ValidatedBatch {
     guard let records, records.readableBytes > 0 else {
       throw BatchRefusal(.invalidRecord, "The partition's records are empty: exactly one record batch is expected.")
@@ -35,9 +35,11 @@ public struct RecordBatchValidator: Hashable, Sendable {
         throw BatchRefusal(.invalidRecord, "The lz4 data has \(feature.rawValue): Kafka requires one frame of independent blocks.")
       }
       if codec == .none {
-        var scan = self.scan(received, now: now)
-        try scan.read(body)
-        header.maxTimestamp = try scan.finish()
+        header.maxTimestamp = try Self.check(body, self.scan(received, now: now), schemas)
+      } else if let schemas {
+        header.maxTimestamp = try workspace.withDecompressed(body, codec: codec, limit: self.rules.maximumDecompressedByteCount) {
+          records throws(BatchRefusal) in try Self.check(records, self.scan(received, now: now), schemas)
+        }
       } else if self.rules.scansCompressedRecords || self.rules.isCompacted || received.maxTimestamp < received.baseTimestamp {
         header.maxTimestamp = try workspace.scan(
           body, codec: codec, limit: self.rules.maximumDecompressedByteCount, self.scan(received, now: now))
@@ -120,6 +122,17 @@ public struct RecordBatchValidator: Hashable, Sendable {
   }
 
   // MARK: Records
+
+  /// Returns the largest timestamp.
+  @inline(__always)
+  private static func check(
+    _ records: UnsafeRawBufferPointer, _ scan: consuming RecordScan, _ schemas: SchemaIDCheck.Rules?
+  ) throws(BatchRefusal) -> Timestamp {
+    try scan.read(records)
+    let largest: Timestamp = try scan.finish()
+    if let schemas { try SchemaIDCheck.run(schemas, on: records) }
+    return largest
+  }
 
   private func scan(_ header: BatchHeader, now: Timestamp) -> RecordScan {
     RecordScan(header: header, accepted: self.acceptedTimestamps(now: now), needsKeys: self.rules.isCompacted)

@@ -8,7 +8,11 @@ package enum TerminalText {
   /// The same for a line of output. One that may be JSON gets JSON's escapes, so that it parses to the same value.
   static func escapedLine(_ text: String) -> String {
     guard text.utf8.first == UInt8(ascii: "{") || text.utf8.first == UInt8(ascii: "[") else { return self.escaped(text) }
-    return self.replacingUnsafe(in: text) { scalar in scalar.utf16.map { "\\u\(("000" + String($0, radix: 16)).suffix(4))" }.joined() }
+    return self.escapedAsJSON(text)
+  }
+
+  package static func escapedAsJSON(_ text: String) -> String {
+    self.replacingUnsafe(in: text) { scalar in scalar.utf16.map { "\\u\(("000" + String($0, radix: 16)).suffix(4))" }.joined() }
   }
 
   private static func replacingUnsafe(in text: String, with escape: (Unicode.Scalar) -> String) -> String {

@@ -3,6 +3,7 @@ import BuildInfo
 import CommandSupport
 import Commands
 import DiskCommands
+import SchemaRegistry
 
 /// The main executable: broker, client and benchmark.
 package struct Apus: AsyncParsableCommand {
@@ -27,6 +28,7 @@ package struct Apus: AsyncParsableCommand {
   /// The entry point. Its name differs from ArgumentParser's `main()`, so that a call cannot resolve to that one.
   @MainActor package static func runProcess() async {
     let arguments = Array(CommandLine.arguments.dropFirst())
+    if arguments.first == WorkerProcess.commandName { WorkerProcess.serve(Array(arguments[1...])) }
     if LabLauncher.handles(arguments) { self.exit(withError: LabLauncher.exec(arguments)) }
     if arguments.first == KafkaScripts.commandName { self.exit(withError: ExitCode(await KafkaScripts.run(Array(arguments[1...])))) }
     CommandList.prepareProcess(for: arguments)

@@ -26,6 +26,7 @@ struct NodeConsole {
   private var registry: HTTPListener?
   private var tasks: [Task<Void, Never>] = []
   private let backends: [any ConsoleBackend]
+  private let schemas: NodeRegistry
 
   /// Nil if it is off. Blocks.
   ///
@@ -35,14 +36,17 @@ struct NodeConsole {
     backend: any ConsoleBackend.Type, security: NodeSecurity
   ) throws(StartError) -> NodeConsole? {
     let registryAddress: Address? = config.cluster.isBroker ? config.console.registryAddress : nil
+    let own: NodeRegistry = NodeRegistry(broker, listeners: listeners, security: security, log: log)
     if config.console.address == nil, registryAddress == nil { return nil }
     let clients = ConsoleClients(config, broker, listeners: listeners, backend: backend, security: security)
     let answers = clients.client(nil)
-    let registry: NodeRegistry? = registryAddress.map { _ in NodeRegistry(broker, clients: clients, log: log) }
+    let registry: NodeRegistry? = registryAddress.map { _ in own }
     let remote: RegistryClient? = try Self.remoteRegistry(config)
-    let schemas: @Sendable (AclSubject) -> RegistryClient? = { remote ?? registry?.client(for: $0) }
+    let schemas: @Sendable (AclSubject) -> RegistryClient? = {
+      remote == nil && registry == nil ? nil : own.client(for: $0, remote: remote)
+    }
     let control = ConsoleAccessControl(broker, clients: clients, anonymous: answers, security: security, log: log, schemas: schemas)
-    var console = NodeConsole(backends: [answers, clients.node])
+    var console = NodeConsole(backends: [answers, clients.node], schemas: own)
     if let registry, let address = registryAddress {
       let (service, key) = (registry.service(control.registryAuthentication), Keys.console.registryListener.name)
       let listener = Self.listener(address, key, receivesSecrets: config.console.access.mode == .sasl, security, log)
@@ -50,7 +54,7 @@ struct NodeConsole {
         throw Self.refusal(address, key, error)
       }
       log.info("schema registry", metadata: ["url": "\(Self.url(listener, port: console.registry?.port ?? 0))"])
-      console.tasks.append(registry.start())
+      registry.start()
     }
     guard let address = config.console.address else { return console }
     let answer: ConsoleSource.Answer = { (question) throws(ConsoleRefusal) in
@@ -139,6 +143,7 @@ struct NodeConsole {
     Blocking.wait {
       for task in self.tasks { task.cancel() }
       await self.registry?.stop()
+      await self.schemas.stop()
       await self.server?.stop()
       for backend in self.backends { await backend.close() }
     }

@@ -43,7 +43,8 @@ struct ApiVersionsTests {
     // The level 0 of a feature was not foreseen before version 4.
     let features = ["eligible.leader.replicas.version", "group.version", "metadata.version", "share.version", "transaction.version"]
     let supported = [
-      "apus.migration.version", "apus.mirror.version", "apus.racks.version", "apus.security.version", "apus.tiering.version",
+      "apus.migration.version", "apus.mirror.version", "apus.racks.version", "apus.schemas.version", "apus.security.version",
+      "apus.tiering.version",
       "eligible.leader.replicas.version", "group.version", "metadata.version", "share.version", "streams.version", "transaction.version",
       "kraft.version",
     ]

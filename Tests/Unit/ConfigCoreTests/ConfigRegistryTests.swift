@@ -10,7 +10,7 @@ import Testing
 
   /// Kafka 4.2 has 33 topic configs; eight are ours.
   @Test func theNumberOfKeys() {
-    #expect(ConfigRegistry.topicConfigs.count == 44)
+    #expect(ConfigRegistry.topicConfigs.count == 48)
     #expect(ConfigRegistry.brokerConfigs.count > 390)
   }
 
@@ -43,8 +43,9 @@ import Testing
     let alone = ConfigRegistry.topicConfigs.map(\.name).filter { ConfigRegistry.synonyms(ofTopicConfig: $0).isEmpty }
     #expect(
       alone == [
-        "follower.replication.throttled.replicas", "leader.replication.throttled.replicas", "remote.log.copy.disable",
-        "remote.log.delete.on.disable", "remote.storage.enable", "retention.from.arrival",
+        "follower.replication.throttled.replicas", "key.schema.subjects", "key.schema.validation", "leader.replication.throttled.replicas",
+        "remote.log.copy.disable", "remote.log.delete.on.disable", "remote.storage.enable", "retention.from.arrival",
+        "value.schema.subjects", "value.schema.validation",
       ])
   }
 

@@ -93,10 +93,18 @@ struct DecisionTests {
     #expect(self.registry.register("t", avro(2)) == "42205")
   }
 
-  @Test func theCacheIsBoundedAndForgetsDeletedVersions() {
-    self.registry.machine = RegistryMachine(cacheBytesMax: 2_000, md5: digest)
-    for number in 1...8 { self.registry.register("s", avro(number)) }
-    #expect((1...2_000).contains(self.registry.machine.cache.byteCount))
+  @Test(arguments: [nil, RegistryMutant.ignoresMessageIndexes]) func otherIndexesGetAnotherID(_ mutant: RegistryMutant?) {
+    self.registry.machine = RegistryMachine(mutant: mutant, md5: digest)
+    self.registry.call("PUT /config", #"{"normalize":true}"#)
+    let entry = "repeated MEntry m = 1; message MEntry { option map_entry = true; string key = 1; bool value = 2; }"
+    let ids = ["map<string, bool> m = 1;", entry].map {
+      self.registry.register("s", "syntax = 'proto3'; message A { \($0) message B {} }", #","schemaType":"PROTOBUF""#)
+    }
+    #expect((ids == ["1", "2"]) == (mutant == nil))
+  }
+
+  @Test func deletedVersionsAreForgotten() {
+    self.registry.register("s", avro(1))
     self.registry.purge("s")
     self.registry.register("s", #""int""#)
     #expect(self.registry.register("s", avro(1)) == "40901")

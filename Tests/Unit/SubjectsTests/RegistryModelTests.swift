@@ -97,7 +97,7 @@ private struct RegistryWorld {
 
   init(seed: UInt64, mutant: RegistryMutant? = nil) {
     self.random = SeededGenerator(seed: seed)
-    self.newNode = Node(machine: RegistryMachine(cacheBytesMax: 3_000, mutant: mutant, md5: digest))
+    self.newNode = Node(machine: RegistryMachine(mutant: mutant, md5: digest))
     self.nodes = Array(repeating: self.newNode, count: 3)
   }
 

@@ -67,6 +67,25 @@ struct ReplayTests {
     self.registry.compact()
   }
 
+  @Test func karapaceReprintsTheTextsOfAnID() {
+    let reordered = #"{"doc": "1", "fields": [], "name": "R", "type": "record"}"#
+    self.registry.store("a", 1, id: 1, avro(1))
+    #expect(self.registry.store("b", 1, id: 1, reordered) == nil)
+    #expect(self.registry.store("a", 1, id: 1, reordered, #","deleted":true"#) == nil)
+    self.registry.store("c", 1, id: 2, "message M {}", #","schemaType":"PROTOBUF","deleted":false"#)
+    #expect(self.registry.store("d", 1, id: 2, "/**/ message M {}", #","deleted":false,"schemaType":"PROTOBUF""#) == nil)
+    self.registry.compact()
+    #expect(self.registry.call("GET /subjects") == #"["b","c","d"]"#)
+    #expect(["", "c"].map { self.registry.call("GET /schemas/ids/2?subject=\($0)", member: "subject") } == [#""d""#, #""c""#])
+  }
+
+  @Test func confluentOmitsEmptyNamesAndHasAForwardMode() {
+    #expect(self.registry.store(":.c:s", 1, id: 7, avro(1), #","references":[{"subject":"r","version":1}]"#) == nil)
+    #expect(self.registry.append(#"{"keytype":"MODE","subject":":.__GLOBAL:","magic":0}"#, #"{"mode":"FORWARD"}"#) == nil)
+    #expect(self.registry.call("GET /schemas/ids/7/schema") == avro(1))
+    #expect(self.registry.register("s", avro(2)) == "42205")
+  }
+
   @Test func clearedVersionsStayCleared() {
     for version in 1...2 { self.registry.store("s", version, id: version, avro(version)) }
     self.registry.append(#"{"keytype":"DELETE_SUBJECT","subject":"s","magic":0}"#, #"{"subject":"s","version":1}"#)
@@ -104,7 +123,9 @@ struct ReplayTests {
   }
 
   @Test func anUnsupportedSettingBlocksNewVersionsUntilItIsRemoved() {
-    self.registry.append(#"{"keytype":"CONFIG","subject":"s","magic":0}"#, #"{"subject":"s","defaultRuleSet":{"domainRules":[{}]}}"#)
+    self.registry.append(
+      #"{"keytype":"CONFIG","subject":"s","magic":0}"#,
+      #"{"subject":"s","compatibilityPolicy":"LENIENT","defaultRuleSet":{"domainRules":[{}]}}"#)
     #expect(self.registry.register("s", avro(1)) == "42205")
     self.registry.call("PUT /config/s", #"{"defaultRuleSet":null}"#)
     #expect(self.registry.register("s", avro(1)) == "1")

@@ -160,10 +160,7 @@ private func decideResources<Changes>(
       try state.checkKafkaAccepts(proposed, of: resource)
       if resource.kind == .topic {
         try records.append(contentsOf: try state.tieringRecords(topic: resource.name, proposed: proposed, current: current))
-        let key: String = Keys.topic.retentionFromArrival.name
-        if proposed[key] != nil {
-          try records.append(contentsOf: try state.upgrade(MirrorVersion.feature, to: 2, for: "Topics with \(key)"))
-        }
+        try records.append(contentsOf: try TopicFeatures.records(for: proposed, on: state))
       }
       try records.append(contentsOf: try rackCheck.accept(proposed, of: resource))
       minChanges.note(resource, current, proposed)

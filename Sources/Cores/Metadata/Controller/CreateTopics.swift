@@ -139,8 +139,7 @@ public struct CreateTopics: RetriableRequest {
     let (topic, target) = try InternalTopic(rawValue: topic.name)?.resolve(topic, on: state) ?? (topic, 0)
     let configs = try self.configs(of: topic, state)
     var records = try state.tieringRecords(topic: topic.name, proposed: configs, current: nil)
-    let key: String = Keys.topic.retentionFromArrival.name
-    if configs[key] != nil { records += try state.upgrade(MirrorVersion.feature, to: 2, for: "Topics with \(key)") }
+    records += try TopicFeatures.records(for: configs, on: state)
     var rackCheck = RackConfigCheck(state)
     records += try rackCheck.accept(configs, of: .topic(topic.name))
     let racks = RackDefaults(state).rules(of: topic.name, configs)

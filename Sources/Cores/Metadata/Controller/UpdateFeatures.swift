@@ -100,7 +100,7 @@ public struct UpdateFeatures: RetriableRequest {
     }
     if update.level < current {
       let lasting = [KRaftVersion.feature, MirrorVersion.feature, RacksVersion.feature, SecurityVersion.feature, TieringVersion.feature]
-      if lasting.contains(update.name) {
+      if lasting.contains(update.name) || update.name == SchemasVersion.feature {
         throw Self.refusal(update, "This feature cannot be downgraded.")
       }
       if type == .upgrade {

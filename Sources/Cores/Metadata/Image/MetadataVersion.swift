@@ -66,8 +66,8 @@ extension KRaftVersion {
 public enum SupportedFeatures {
   /// In the order of their names.
   public static let all = [
-    MigrationVersion.supported, MirrorVersion.supported, RacksVersion.supported, SecurityVersion.supported, TieringVersion.supported,
-    EligibleLeaderReplicasVersion.supported,
+    MigrationVersion.supported, MirrorVersion.supported, RacksVersion.supported, SchemasVersion.supported, SecurityVersion.supported,
+    TieringVersion.supported, EligibleLeaderReplicasVersion.supported,
     GroupFeatures.consumer, MetadataVersion.supported, GroupFeatures.share, GroupFeatures.streams, TransactionVersion.supported,
   ]
   public static func range(_ name: String) -> ClosedRange<Int16>? { self.all.first { $0.name == name }?.versions }

@@ -27,11 +27,32 @@ public struct JSONSchema: Schema {
     self.graph = try JSONSchemaCompiler(resolver).run()
   }
 
+  /// What cannot be enforced.
+  var warnings: [String] {
+    let references: [String] = self.graph.nodes.filter { $0.kind == .unsupported }.map { "cannot check \($0.rules.text?.text ?? "")" }
+    return (self.graph.patterns.values.compactMap { $0.problem }.sorted() + references).map {
+      "Apus \($0). `apus produce` and the console reject the values that this applies to."
+    }
+  }
+
+  /// What `compatibilityPolicy=LENIENT` allows. It assumes that records have only declared properties.
+  private static let lenientRules: [String] = [
+    "ADDITIONAL_PROPERTIES_REMOVED", "ADDITIONAL_PROPERTIES_NARROWED", "UNEVALUATED_PROPERTIES_REMOVED", "UNEVALUATED_PROPERTIES_NARROWED",
+    "OPTIONAL_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL", "REQUIRED_PROPERTY_WITH_DEFAULT_ADDED_TO_OPEN_CONTENT_MODEL",
+    "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL",
+  ]
+
   public func incompatibilities(reading writer: JSONSchema) -> [Incompatibility] {
+    self.incompatibilities(reading: writer, isLenient: false)
+  }
+
+  func incompatibilities(reading writer: JSONSchema, isLenient: Bool) -> [Incompatibility] {
     if self.graph.root == writer.graph.root, self.graph.targets == writer.graph.targets, self.graph.nodes == writer.graph.nodes {
       return []
     }
-    do { return try JSONSchemaComparison(writer: writer.graph, reader: self.graph).run() } catch {
+    let comparison: JSONSchemaComparison = JSONSchemaComparison(writer: writer.graph, reader: self.graph)
+    if isLenient { comparison.tolerated = Self.lenientRules }
+    do { return try comparison.run() } catch {
       return [Incompatibility(rule: Incompatibility.undecidable, path: "#/", explanation: error.description)]
     }
   }

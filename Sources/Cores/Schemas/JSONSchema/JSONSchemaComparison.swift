@@ -19,6 +19,8 @@ final class JSONSchemaComparison {
 
   let writer: JSONSchemaGraph
   let reader: JSONSchemaGraph
+  /// Rules that may be broken.
+  var tolerated: [String] = []
   var budget: JSONSchemaBudget = JSONSchemaBudget()
   private var indexes: [Pair: Int] = [:]
   private var states: [State] = []

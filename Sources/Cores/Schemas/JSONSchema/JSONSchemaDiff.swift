@@ -42,6 +42,7 @@ final class JSONSchemaDiff {
   }
 
   func add(_ rule: String, _ path: String, _ explanation: String) {
+    if self.comparison.tolerated.contains(rule) { return }
     self.findings.append((path, .broken(rule: rule, explanation: explanation)))
   }
 

@@ -13,6 +13,8 @@ struct JSONSchemaPattern: Sendable {
     }
   }
 
+  var problem: String? { if case .failure(let error) = self.matcher { error.description } else { nil } }
+
   func matches(_ text: String, budget: inout JSONSchemaBudget) throws(SchemaError) -> Bool {
     let matcher: PatternMatcher = try self.matcher.get()
     do { return try matcher.occurs(in: text, budget: &budget.bytesLeft) } catch { throw JSONSchemaBudget.exceeded }

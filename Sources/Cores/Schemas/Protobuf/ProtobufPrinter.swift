@@ -1,16 +1,29 @@
-/// Writes a linked file as .proto text in Confluent's layout. The normalized form sorts members and qualifies every type name.
+/// Writes a linked file as .proto text in Confluent's layout.
 struct ProtobufPrinter {
+  struct Style: OptionSet {
+    /// Sorts members and qualifies every type name.
+    static let normalizes: Style = Style(rawValue: 1)
+    /// A map entry that precedes a message stays explicit. The parser puts those of `map<K, V>` last, which would change the indexes.
+    static let keepsEntries: Style = Style(rawValue: 2)
+    /// Maps that follow several nested messages stay behind them, where they leave no doubt. See `ProtobufIndexes`.
+    static let keepsMapsLast: Style = Style(rawValue: 4)
+
+    let rawValue: UInt8
+  }
+
   private let tree: ProtobufTree
-  private let normalizes: Bool
+  private let style: Style
   private var output: [UInt8] = []
   private var indentation: Int = 0
   /// The entry types that are written as `map<K, V>`.
   private var collapsed: Set<Int> = []
 
-  private init(tree: ProtobufTree, normalizes: Bool) { (self.tree, self.normalizes) = (tree, normalizes) }
+  private init(tree: ProtobufTree, style: Style) { (self.tree, self.style) = (tree, style) }
 
-  static func text(of file: Int, in tree: ProtobufTree, normalizes: Bool) throws(SchemaError) -> String {
-    var printer: ProtobufPrinter = ProtobufPrinter(tree: tree, normalizes: normalizes)
+  private var normalizes: Bool { self.style.contains(.normalizes) }
+
+  static func text(of file: Int, in tree: ProtobufTree, _ style: Style) throws(SchemaError) -> String {
+    var printer: ProtobufPrinter = ProtobufPrinter(tree: tree, style: style)
     printer.file(file)
     guard !printer.isFull else { throw SchemaError("the formatted schema is larger than \(SchemaLimits.textBytesMax) bytes") }
     return String(decoding: printer.output, as: UTF8.self)
@@ -61,7 +74,7 @@ struct ProtobufPrinter {
     let labels: [ProtobufLabel?] = [nil, .public, .weak, .option]
     self.section(labels.flatMap { label in imports.filter { self.tree.nodes[$0].label == label } })
     self.optionStatements(of: id)
-    self.section(self.types(in: id))
+    self.types(in: id)
     self.extensions(in: id)
     self.section(self.tree.children(.service, of: id))
   }
@@ -90,40 +103,52 @@ struct ProtobufPrinter {
     self.close("}\n")
   }
 
-  /// A group stands among the messages where it can, to keep their indexes.
-  private func types(in id: Int) -> [Int] {
-    let messages: [Int] = self.tree.children(.message, of: id).compactMap { message in
-      guard let owner: Int = self.tree.nodes[message].owner else { return message }
-      guard self.tree.nodes[owner].fieldKind == .group else { return self.collapsed.contains(message) ? nil : message }
-      return self.tree.nodes[owner].kind == .field && self.tree.nodes[owner].oneof == nil ? owner : nil
-    }
-    return messages + self.tree.children(.enumeration, of: id)
-  }
-
-  /// The parser puts map entries last. An entry before a declared message therefore stays explicit, or that message's index would change.
-  private mutating func collapseEntries(in id: Int) {
-    for message in self.tree.children(.message, of: id).reversed() {
-      if let owner: Int = self.tree.nodes[message].owner, self.tree.nodes[owner].fieldKind != .group {
-        self.collapsed.insert(message)
-      } else if !self.normalizes {
-        return
+  /// A group stands among the messages, with its `oneof` or `extend`, to keep their indexes.
+  private mutating func types(in id: Int) {
+    let messages: [Int] = self.tree.children(.message, of: id).filter { !self.collapsed.contains($0) }
+    let enumerations: [Int] = self.tree.children(.enumeration, of: id)
+    var oneofs: [Int?: [Int]] = Dictionary(grouping: self.tree.children(.field, of: id)) { self.tree.nodes[$0].oneof }
+    if !messages.isEmpty || !enumerations.isEmpty { self.write("\n") }
+    for message in messages {
+      let declaration: Int = self.tree.isMapEntry(message) ? message : self.tree.nodes[message].owner ?? message
+      if let oneof: Int = self.tree.nodes[declaration].oneof {
+        if let members: [Int] = oneofs.removeValue(forKey: oneof) { self.block("oneof", oneof, members: members) }
+      } else if self.tree.nodes[declaration].kind == .extensionField {
+        self.extend([declaration])
+      } else {
+        self.section([declaration], startsLine: false)
       }
     }
+    self.section(enumerations, startsLine: false)
   }
+
+  /// Returns whether the maps follow the messages.
+  private mutating func collapseEntries(in id: Int) -> Bool {
+    let messages: [Int] = self.tree.children(.message, of: id)
+    let last: [Int] = messages.reversed().prefix(while: self.tree.isMapEntry)
+    let entries: [Int] = self.style.contains(.keepsEntries) ? last : messages.filter(self.tree.isMapEntry)
+    self.collapsed.formUnion(entries)
+    return self.style.contains(.keepsMapsLast) && messages.count - entries.count > 1 && entries.count == last.count
+      && self.tree.movedEntryCount(in: id) == 0
+  }
+
+  private func isGroup(_ field: Int) -> Bool { self.tree.nodes[field].fieldKind == .group }
 
   private mutating func messageBody(_ id: Int) {
     let fields: [Int] = self.members(.field, of: id)
-    self.collapseEntries(in: id)
+    let hasMapsLast: Bool = self.collapseEntries(in: id)
+    let last: Set<Int> = Set(fields.filter { hasMapsLast && self.collapsed.contains(self.tree.nodes[$0].target) })
     self.open(" {")
     self.section(self.members(.reservedRange, of: id) + self.members(.reservedName, of: id))
     self.optionStatements(of: id)
-    self.section(fields.filter { self.tree.nodes[$0].oneof == nil && self.tree.nodes[$0].fieldKind != .group })
-    let oneofs: [(key: Int, ids: [Int])] = self.grouped(fields) { $0.oneof }
+    self.section(fields.filter { self.tree.nodes[$0].oneof == nil && !self.isGroup($0) && !last.contains($0) })
+    let oneofs: [(key: Int, ids: [Int])] = self.grouped(fields) { $0.oneof }.filter { !$0.ids.contains(where: self.isGroup) }
     if !oneofs.isEmpty { self.write("\n") }
     for oneof in oneofs { self.block("oneof", oneof.key, members: oneof.ids) }
     self.section(self.members(.extensionRange, of: id))
     self.extensions(in: id)
-    self.section(self.types(in: id))
+    self.types(in: id)
+    self.section(fields.filter(last.contains))
     self.close("}\n")
   }
 
@@ -141,13 +166,18 @@ struct ProtobufPrinter {
   }
 
   private mutating func extensions(in id: Int) {
-    let blocks: [(key: Int, ids: [Int])] = self.grouped(self.tree.children(.extensionField, of: id)) { $0.extendee }
-    if !blocks.isEmpty { self.write("\n") }
-    for (extendee, fields) in blocks {
-      self.open("extend \(self.normalizes ? "." + self.tree.nodes[extendee].fullName : self.tree.nodes[fields[0]].extendeeName) {")
-      self.section(self.sorted(fields))
-      self.close("}\n")
+    let blocks: [(key: Int, ids: [Int])] = self.grouped(self.tree.children(.extensionField, of: id)) {
+      $0.fieldKind == .group ? nil : $0.extendee
     }
+    if !blocks.isEmpty { self.write("\n") }
+    for block in blocks { self.extend(block.ids) }
+  }
+
+  private mutating func extend(_ fields: [Int]) {
+    let first: ProtobufNode = self.tree.nodes[fields[0]]
+    self.open("extend \(self.normalizes ? "." + self.tree.nodes[first.extendee].fullName : first.extendeeName) {")
+    self.section(self.sorted(fields))
+    self.close("}\n")
   }
 
   private mutating func enumeration(_ id: Int) {

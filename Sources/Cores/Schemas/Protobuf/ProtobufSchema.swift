@@ -9,10 +9,10 @@ public struct ProtobufSchema: Schema {
   let types: [ProtobufType]
   /// The top-level messages.
   let messages: [Int]
-  /// A file that has only one public import stands for the imported file in message indexes.
-  private let indexedMessages: [Int]
+  let indexes: ProtobufIndexes
   private let messageByName: [String: Int]
-  private let descriptor: [UInt8]
+  private let tree: ProtobufTree
+  private let file: Int
 
   public init(parsing text: String, references: [ReferencedSchema]) throws(SchemaError) {
     guard references.count <= SchemaLimits.referenceCountMax else {
@@ -23,40 +23,42 @@ public struct ProtobufSchema: Schema {
     }
     var linker: ProtobufLinker = try ProtobufLinker.base.get()
     for reference in references { try linker.add(reference) }
-    var text: String = text
+    var (text, layout): (String, String?) = (text, nil)
     if ProtobufLinker.descriptor(in: text) != nil {
       // A registry stores text, so a descriptor means what its text means.
       var scratch: ProtobufLinker = linker
-      text = try ProtobufPrinter.text(of: scratch.addMain(text), in: scratch.tree, normalizes: false)
+      let file: Int = try scratch.addMain(text)
+      text = try ProtobufPrinter.text(of: file, in: scratch.tree, [.keepsEntries, .keepsMapsLast])
+      layout = ProtobufIndexes(of: file, scratch).layout()
     }
     let file: Int = try linker.addMain(text)
     let tree: ProtobufTree = linker.tree
-    self.canonicalText = try ProtobufPrinter.text(of: file, in: tree, normalizes: false)
-    self.normalizedText = try ProtobufPrinter.text(of: file, in: tree, normalizes: true)
-    self.descriptor = ProtobufDescriptorWriter(tree: tree).file(file)
+    self.canonicalText = try ProtobufPrinter.text(of: file, in: tree, .keepsEntries)
+    self.normalizedText = try ProtobufPrinter.text(of: file, in: tree, .normalizes)
+    (self.tree, self.file, self.indexes) = (tree, file, ProtobufIndexes(of: file, linker))
     (self.package, self.types, self.messageByName) = (tree.nodes[file].name, linker.table.types, linker.table.messageByName)
     self.messages = tree.children(.message, of: file).map { tree.nodes[$0].type }
-    let exports: [Int] = tree.nodes[file].children.filter { tree.nodes[$0].label == .public }
-    let indexed: Int = self.messages.isEmpty && exports.count == 1 ? tree.nodes[exports[0]].target : file
-    self.indexedMessages = tree.children(.message, of: indexed).map { tree.nodes[$0].type }
+    if let layout, layout != self.indexes.layout() { throw SchemaError("no .proto text has the descriptor's order of groups and messages") }
+  }
+
+  func text(_ form: SchemaSource.Form) throws(SchemaError) -> String {
+    switch form {
+    case .stored: try ProtobufPrinter.text(of: self.file, in: self.tree, [.keepsEntries, .keepsMapsLast])
+    case .normalized: try ProtobufPrinter.text(of: self.file, in: self.tree, [.normalizes, .keepsEntries, .keepsMapsLast])
+    case .normalizedForJava: try ProtobufPrinter.text(of: self.file, in: self.tree, [.normalizes, .keepsMapsLast])
+    case .serialized: self.serializedText
+    }
   }
 
   /// The base64 `FileDescriptorProto` that a registry serves with `format=serialized`.
   public var serializedText: String {
     var output: [UInt8] = []
-    self.descriptor.withUnsafeBytes { Base64Text.append($0, to: &output) }
+    ProtobufDescriptorWriter(tree: self.tree).file(self.file).withUnsafeBytes { Base64Text.append($0, to: &output) }
     return String(decoding: output, as: UTF8.self)
   }
 
   /// The name may be with or without the package: `shop.Order.Item` or `Order.Item`.
-  public func messageIndexes(named name: String) throws(SchemaError) -> [Int] {
-    let fullName: String = name.hasPrefix(".") ? String(name.dropFirst()) : name
-    let found: [Int]? =
-      self.indexes(in: self.indexedMessages) { $0.fullName == fullName } ?? self.indexes(in: self.indexedMessages) { $0.localName == name }
-    if let found { return found }
-    let names: String = self.indexedMessages.prefix(10).map { self.types[$0].fullName }.joined(separator: ", ")
-    throw SchemaError("the schema has no message '\(name)'" + (names.isEmpty ? "" : "; it has \(names)"))
-  }
+  public func messageIndexes(named name: String) throws(SchemaError) -> [Int] { try self.indexes.path(to: name) }
 
   public func incompatibilities(reading writer: ProtobufSchema) -> [Incompatibility] {
     var comparison: ProtobufCompatibility = ProtobufCompatibility(reader: self, writer: writer)
@@ -67,37 +69,18 @@ public struct ProtobufSchema: Schema {
     try self.decode(payload, message: message, showsDefaults: false, into: &output)
   }
 
-  public func messageName(at indexes: [Int]) throws(SchemaError) -> String { self.types[try self.type(at: indexes)].fullName }
-
-  /// A search for `false` or 0 needs the defaults, which the JSON mapping otherwise leaves out.
-  func decode(_ payload: ArraySlice<UInt8>, message: [Int], showsDefaults: Bool, into output: inout [UInt8]) throws(SchemaError) {
+  /// A search for `false` or 0 needs the defaults, which the JSON mapping otherwise leaves out. Returns the message's name.
+  @discardableResult
+  func decode(_ payload: ArraySlice<UInt8>, message: [Int], showsDefaults: Bool, into output: inout [UInt8]) throws(SchemaError) -> String {
     var decoder: ProtobufDecoder = ProtobufDecoder(types: self.types, messageByName: self.messageByName)
     decoder.showsDefaults = showsDefaults
-    try decoder.decode(payload, type: self.type(at: message), into: &output)
+    let type: Int = try self.indexes.type(at: message, of: payload)
+    try decoder.decode(payload, type: type, into: &output)
+    return self.types[type].fullName
   }
 
   public func encode(_ value: JSONValue, message: [Int], into output: inout [UInt8]) throws(SchemaError) {
     var encoder: ProtobufEncoder = ProtobufEncoder(types: self.types, messageByName: self.messageByName)
-    output += try encoder.encode(value, type: self.type(at: message))
-  }
-
-  private func indexes(in messages: [Int], where matches: (ProtobufType) -> Bool) -> [Int]? {
-    for (index, type) in messages.enumerated() where !self.types[type].isMapEntry {
-      if matches(self.types[type]) { return [index] }
-      if let rest: [Int] = self.indexes(in: self.types[type].nested, where: matches) { return [index] + rest }
-    }
-    return nil
-  }
-
-  private func type(at indexes: [Int]) throws(SchemaError) -> Int {
-    var (type, candidates): (Int, [Int]) = (0, self.indexedMessages)
-    for index in indexes.isEmpty ? [0] : indexes {
-      guard candidates.indices.contains(index), !self.types[candidates[index]].isMapEntry else {
-        throw SchemaError("the schema has no message at the indexes \(indexes.prefix(SchemaLimits.nestingMax))")
-      }
-      type = candidates[index]
-      candidates = self.types[type].nested
-    }
-    return type
+    output += try encoder.encode(value, type: self.indexes.candidates(at: message)[0])
   }
 }

@@ -22,6 +22,15 @@ struct ProtobufTree {
 
   func children(_ kind: ProtobufNode.Kind, of id: Int) -> [Int] { self.nodes[id].children.filter { self.nodes[$0].kind == kind } }
 
+  func isMapEntry(_ id: Int) -> Bool { self.nodes[id].owner.map { self.nodes[$0].fieldKind != .group } ?? false }
+
+  /// The map entries that the parser put behind a message which the text declares after them.
+  func movedEntryCount(in id: Int) -> Int {
+    let messages: [Int] = self.children(.message, of: id)
+    guard let last: Int = messages.lastIndex(where: { !self.isMapEntry($0) }) else { return 0 }
+    return messages[last...].count { $0 < messages[last] }
+  }
+
   func syntax(of id: Int) -> ProtobufSyntax { self.nodes[self.nodes[id].file].syntax }
 
   /// What `max` means in the ranges of a message or an enum.

@@ -11,6 +11,8 @@ struct ProtobufType {
   var wellKnown: ProtobufWellKnown?
   /// The nested messages, in the order of message indexes.
   var nested: [Int] = []
+  /// How many maps the text declares before a nested message. Their entries come last here, but not for protoc.
+  var movedEntryCount: Int = 0
   /// The declared fields by ascending number, then the extensions.
   var fields: [ProtobufField] = []
   var requiredFields: [ProtobufField] = []

@@ -23,6 +23,7 @@ struct ProtobufTypeTable {
     for id in ids where tree.nodes[id].kind == .message {
       let index: Int = tree.nodes[id].type
       self.types[index].nested = tree.children(.message, of: id).map { tree.nodes[$0].type }
+      self.types[index].movedEntryCount = tree.movedEntryCount(in: id)
       self.types[index].wellKnown = ProtobufWellKnown(self.types[index])
     }
   }

@@ -11,13 +11,13 @@ export function field({ label, hint, ...rest }) {
     hint && h('small', { id: `${id}-hint`, class: 'aside' }, hint));
 }
 
-function control({ options, isLong, ...attributes }) {
+function control({ options, isLong, initial, ...attributes }) {
   if (options) {
     const pairs = options.map((option) => (Array.isArray(option) ? option : [option, option]));
     return h('select', attributes, pairs.map(([value, text]) => h('option', { value }, text)));
   }
   const common = { spellcheck: 'false', autocomplete: 'off', autocapitalize: 'none', ...attributes };
-  return isLong ? h('textarea', { rows: 5, ...common }) : h('input', { required: true, ...common });
+  return isLong ? h('textarea', { rows: 5, ...common }, initial) : h('input', { required: true, ...common });
 }
 
 /** Attributes for an offset. It stays text, because JavaScript rounds large integers. */

@@ -1,6 +1,7 @@
 // The subjects of the schema registry, their versions, and the difference between two versions.
 
 import { choose, place, question } from './address.js';
+import { button } from './changes.js';
 import { h } from './dom.js';
 import { table } from './table.js';
 import { count, counted } from './text.js';
@@ -11,18 +12,35 @@ const CONTEXT = 5;
 /** The rows of each response. A table caches its search text by row, so they must outlive a keystroke. */
 const subjectRows = new WeakMap();
 
+/** With `latest`, the form starts from that version. */
+const registration = (latest) => ({
+  name: latest ? 'Register a new version' : 'Register a schema', action: 'schemas',
+  text: 'The preview checks whether it is compatible.',
+  fields: [
+    !latest && { name: 'subject', label: 'Subject', hint: 'TOPIC-value or TOPIC-key' },
+    { name: 'schemaType', label: 'Format', options: [...new Set([latest?.schemaType ?? 'AVRO', 'AVRO', 'PROTOBUF', 'JSON'])] },
+    { name: 'schema', label: 'Schema', isLong: true, rows: 12, required: true, initial: latest?.text },
+    {
+      name: 'references', label: 'References', hint: 'Optional. One on each line: NAME=SUBJECT or NAME=SUBJECT:VERSION', isLong: true,
+      rows: 2, initial: latest?.references.map((each) => `${each.name}=${each.subject}:${each.version}`).join('\n'),
+    },
+  ],
+  body: (values) => ({ ...values, subject: latest?.subject ?? values.subject.trim() }),
+});
+
 export const subjects = {
   title: () => 'Schemas',
   search: 'Search subjects',
   sources: () => ({ registry: { path: '/api/subjects', every: 15_000 } }),
-  view({ registry }, { choices }) {
+  view({ registry }, { choices, writes, live }) {
     if (!registry.hasRegistry) return noRegistry;
     if (!subjectRows.has(registry)) subjectRows.set(registry, registry.subjects.map((name) => ({ name })));
-    return table({
+    const list = table({
       noun: 'subject', rows: subjectRows.get(registry), choices, key: (row) => row.name,
       empty: ['No subject that you may see. To add one, run ', h('code', null, 'apus schema register TOPIC-value FILE'), '.'],
       columns: [{ title: 'Subject', value: (row) => row.name, cell: ({ name }) => h('a', { href: place('schemas', name) }, name) }],
     });
+    return [writes && h('div', { class: 'choices', key: 'create' }, button(live, registration())), list];
   },
 };
 
@@ -42,7 +60,7 @@ export const subject = {
     latest: schemaSource({ subject: name }),
     ...((version || against) && { chosen: { ...schemaSource({ subject: name, version, against }), optional: true } }),
   }),
-  view({ latest, chosen }, { choices, live }) {
+  view({ latest, chosen }, { choices, writes, live }) {
     const schema = choices.version || choices.against ? chosen : latest;
     const select = (name, label, fallback) => h('label', null, `${label} `,
       h('select', { name, value: choices[name] ?? '', onchange: ({ target }) => choose({ [name]: target.value }) },
@@ -51,7 +69,8 @@ export const subject = {
     return [
       h('div', { class: 'choices' },
         select('version', 'Version', `latest (${latest.version})`),
-        latest.versions.length > 1 && select('against', 'Compare with', 'the previous')),
+        latest.versions.length > 1 && select('against', 'Compare with', 'the previous'),
+        writes && button(live, registration(latest))),
       schema ? details(schema, choices) : !live.errors.chosen && h('p', { class: 'waiting' }, 'Reading…'),
     ];
   },

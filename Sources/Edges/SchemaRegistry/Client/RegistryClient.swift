@@ -1,3 +1,4 @@
+import Base
 import JSON
 import Schemas
 
@@ -22,6 +23,10 @@ package struct RegistryClient: Sendable {
   package static let contentType: String = "application/vnd.schemaregistry.v1+json"
 
   private let transport: Transport
+  /// Set in a broker, whose own process must parse no schema.
+  package var worker: SchemaWorker?
+  /// Whether many users share its login, so that it must change nothing for them.
+  package var isShared: Bool = false
 
   package init(_ transport: @escaping Transport) { self.transport = transport }
 
@@ -64,8 +69,16 @@ package struct RegistryClient: Sendable {
     }
   }
 
-  /// Fetches the references of a registry's document, and parses it.
-  package func parse(_ document: JSONValue, subject: String = "") async throws -> (schema: ParsedSchema, byteCount: Int) {
+  package func ask<Answer>(_ query: SchemaQuery<Answer>) async throws(SchemaError) -> Answer {
+    guard let worker = self.worker else { return try query.answer(from: SchemaService.inThisProcess(query.request)) }
+    let response: Result<[UInt8], SchemaError> = await worker.perform {
+      Result { () throws(SchemaError) in try worker.respond(to: query.request) }
+    }
+    return try query.answer(from: response.get())
+  }
+
+  /// Fetches the references of a registry's document.
+  package func source(_ document: JSONValue, subject: String = "") async throws -> SchemaSource {
     var (found, seen, byteCount): ([ReferencedSchema], Set<String>, Int) = ([], [], 0)
     func visit(_ document: JSONValue, in parent: String, depth: Int) async throws -> String {
       guard let text = document["schema"]?.stringValue else { throw SchemaError("the registry's response has no schema") }
@@ -86,7 +99,7 @@ package struct RegistryClient: Sendable {
     let type: String = document["schemaType"]?.stringValue ?? SchemaFormat.avro.rawValue
     guard let format = SchemaFormat(rawValue: type) else { throw SchemaError("the schema type \(type) is not supported") }
     let text: String = try await visit(document, in: document["subject"]?.stringValue ?? subject, depth: 0)
-    return (try ParsedSchema(format: format, parsing: text, references: found), byteCount)
+    return SchemaSource(format: format, text: text, references: found)
   }
 }
 

@@ -1,8 +1,10 @@
 import Base
+import ConfigCore
 import Crypto
 import KafkaClient
 import Logging
 import Model
+import Schemas
 import Subjects
 import Synchronization
 
@@ -27,46 +29,104 @@ package actor BuiltInRegistry {
   private let origin: ContinuousClock.Instant = .now
   private let log: Logger
   private var topic: SchemaTopic?
-  private var replica: RegistryReplica = RegistryReplica(RegistryMachine { Array(Insecure.MD5.hash(data: $0)) })
+  private let worker: SchemaWorker
+  private var replica: RegistryReplica
+  private let memo: WorkerMemo
+  private var noteDueAt: ContinuousClock.Instant = .now + .seconds(300)
+  private var nextNote: ContinuousClock.Instant = .now
+  private var publish: (@Sendable (RegistryState) -> Void)?
+  private var published: (offset: Int64, head: RegistryLog.Head?)?
+  private var follower: Task<Void, Never>?
+  private let report: @Sendable (_ problem: String, _ warnings: [String]) -> Void
   /// Of the last read.
   private var failure: KafkaError?
   private var lastRead: Task<Void, Never>?
   private var hasLastReadBegun: Bool = true
+  /// Of all writes so far. It does not count against their deadlines.
+  private var decidingTime: Duration = .zero
   private var lastWrite: Task<RegistryDecision, Never>?
 
+  /// - Parameter report: gets why the log cannot be read, or nothing, and what is amiss in it.
   package init(
-    log: Logger, cluster: @escaping @Sendable () -> RegistryReplica.Cluster, client: @escaping @Sendable () -> ClientConfiguration?,
-    readBackup: @escaping @Sendable () async -> RegistryReplica.Backup?
+    identity: (clusterID: String, version: String), worker: SchemaWorker, log: Logger,
+    cluster: @escaping @Sendable () -> RegistryReplica.Cluster, client: @escaping @Sendable () -> ClientConfiguration?,
+    readBackup: @escaping @Sendable () async -> RegistryReplica.Backup?, report: @escaping @Sendable (String, [String]) -> Void
   ) {
     (self.log, self.cluster, self.client, self.readBackup) = (log, cluster, client, readBackup)
+    let memo: WorkerMemo = WorkerMemo(worker)
+    var machine: RegistryMachine = RegistryMachine(
+      service: { request throws(SchemaError) in try memo.respond(to: request) }, md5: { Array(Insecure.MD5.hash(data: $0)) })
+    machine.identity = identity
+    self.memo = memo
+    (self.worker, self.replica, self.report) = (worker, RegistryReplica(machine), report)
   }
 
   package nonisolated var unownedExecutor: UnownedSerialExecutor { self.executor.asUnownedSerialExecutor() }
-  /// Follows the log until the task is cancelled.
-  ///
-  /// - Parameter report: gets why the log cannot be read, or nothing.
-  package func run(report: @Sendable (String) -> Void) async {
-    while (try? await Task.sleep(for: .seconds(1))) != nil {
-      await self.catchUp()
-      report(self.topic == nil ? "" : self.failure?.description ?? "")
+
+  /// Follows the log until `stop`.
+  package func start() {
+    guard self.follower == nil else { return }
+    self.follower = Task {
+      while (try? await Task.sleep(for: .seconds(1))) != nil {
+        let note: UsedIDs? = self.cluster().usedIDs
+        await self.catchUp()
+        self.report(
+          self.topic == nil ? "" : self.failure?.description ?? "", self.replica.warnings(given: self.failure == nil ? note : nil))
+        await self.noteUsedIDs()
+      }
+      await self.topic.take()?.admin.close()
     }
-    await self.topic?.admin.close()
   }
 
-  package func handle(method: String, target: String, body: [UInt8], allows: @escaping Authorizer) async -> RegistryDecision {
-    let (request, deadline): (RegistryRequest, ContinuousClock.Instant) = (
-      .init(method: method, target: target, body: body), .now + .seconds(15)
-    )
-    if let known = self.replica.knownResponse(to: request, hasReadFailed: self.failure != nil, allows: allows) { return known }
+  /// Validation goes on without the listener.
+  package func stop() { if self.publish == nil { self.follower.take()?.cancel() } }
+
+  /// Reads to the end of the log, unless that is failing, and returns why it could not. From now on, `publish` gets every change.
+  package func refresh(publishingTo publish: @escaping @Sendable (RegistryState) -> Void) async -> String? {
+    self.publish = publish
+    self.publishState()
+    self.start()
+    if self.failure == nil || self.topic == nil { await self.catchUp() }
+    return self.failure?.description
+  }
+
+  private func publishState() {
+    let (offset, head): (Int64, RegistryLog.Head?) = (self.replica.log.offset, self.replica.log.head)
+    guard let publish = self.publish, self.published?.offset != offset || self.published?.head != head,
+      let state = self.replica.log.knownState
+    else { return }
+    self.published = (offset, head)
+    publish(state)
+  }
+
+  /// Work that must wait for the worker runs on a copy, so that other requests and reads of the log go on.
+  private func decide<Value: Sendable>(
+    _ request: RegistryRequest, _ work: @escaping @Sendable (RegistryReplica, _ hasReadFailed: Bool) -> Value
+  ) async -> Value {
+    let (copy, hasReadFailed): (RegistryReplica, Bool) = (self.replica, self.failure != nil)
+    guard request.mayParse else { return work(copy, hasReadFailed) }
+    if let value = self.memo.withKnownResponses({ work(copy.using($0), hasReadFailed) }) { return value }
+    return await self.worker.perform { work(copy, hasReadFailed) }
+  }
+
+  package func handle(_ request: RegistryRequest, allows: @escaping Authorizer) async -> RegistryDecision {
+    if request.isLookupByID || self.failure != nil,
+      let known = await self.decide(request, { $0.knownResponse(to: request, hasReadFailed: $1, allows: allows) })
+    {
+      return known
+    }
     while true {
       await self.catchUp()
-      switch self.replica.response(to: request, hasReadFailed: self.failure != nil, allows: allows) {
+      switch await self.decide(request, { $0.response(to: request, hasReadFailed: $1, allows: allows) }) {
       case .ready(let decision): return decision
       case .readAgain: if let failure = self.failure { return Self.failed(failure) }
       case .write:
+        let deadline: ContinuousClock.Instant = .now + .seconds(15) - self.decidingTime
         let write: Task<RegistryDecision, Never> = Task { [previous = self.lastWrite] in
           _ = await previous?.value
-          return await self.write(request, allows, deadline: deadline)
+          let decision: RegistryDecision = await self.write(request, allows, deadline: deadline)
+          await self.noteUsedIDs()
+          return decision
         }
         self.lastWrite = write
         return await write.value
@@ -83,17 +143,19 @@ package actor BuiltInRegistry {
 
   // MARK: - Writing
 
-  private func write(_ request: RegistryRequest, _ allows: Authorizer, deadline: ContinuousClock.Instant) async -> RegistryDecision {
+  private func write(_ request: RegistryRequest, _ allows: @escaping Authorizer, deadline: ContinuousClock.Instant) async
+    -> RegistryDecision
+  {
     defer { self.replica.endWrite() }
     if self.replica.backup == nil, self.nextBackupRead <= .now {
       self.nextBackupRead = .now + .seconds(10)
       self.replica.backup = await self.readBackup()
     }
     var cause: KafkaError = KafkaError(.timeout, "too many concurrent changes")
-    while .now < deadline {
+    for _ in 0..<1_000 where .now - self.decidingTime < deadline {
       await self.catchUp()
       do {
-        switch self.replica.nextWrite(for: request, in: self.cluster(), hasReadFailed: self.failure != nil, allows: allows) {
+        switch await self.nextWrite(request, allows) {
         case .done(let decision): return decision
         case .readAgain: if let failure = self.failure { throw failure }
         case .createTopic(let factor, let configs):
@@ -114,6 +176,27 @@ package actor BuiltInRegistry {
       }
     }
     return Self.failed(cause)
+  }
+
+  private func nextWrite(_ request: RegistryRequest, _ allows: @escaping Authorizer) async -> RegistryReplica.Write {
+    let (cluster, start): (RegistryReplica.Cluster, ContinuousClock.Instant) = (self.cluster(), .now)
+    let (write, copy): (RegistryReplica.Write, RegistryReplica) = await self.decide(request) { replica, hasReadFailed in
+      var copy: RegistryReplica = replica
+      return (copy.nextWrite(for: request, in: cluster, hasReadFailed: hasReadFailed, allows: allows), copy)
+    }
+    self.decidingTime += .now - start
+    return self.replica.adopt(write, of: copy)
+  }
+
+  private func noteUsedIDs() async {
+    let note: UsedIDs? = self.replica.renewal(of: self.cluster().usedIDs, isDue: self.noteDueAt <= .now)
+    guard self.failure == nil, self.nextNote <= .now, let note else { return }
+    self.noteDueAt = .now + .seconds(300)
+    do { try await self.connect().admin.alterConfigs(.allBrokers, [Keys.console.usedSchemaIDs.name: .set(note.description)]) } catch {
+      // A controller of an earlier release rejects the key.
+      self.nextNote = .now + .seconds(error.isRetriable ? 10 : 60)
+      self.log.warning("schema registry cannot note its used IDs", metadata: ["reason": "\(error)"])
+    }
   }
 
   // MARK: - Reading
@@ -141,6 +224,7 @@ package actor BuiltInRegistry {
           }
           self.failure = error
         }
+        self.publishState()
         let measures: Measures = Measures(isCurrent: self.failure == nil, versionCount: self.replica.log.versionCount)
         self.measures.withLock { $0 = measures }
       }
@@ -170,7 +254,7 @@ package actor BuiltInRegistry {
 
   private static func error(_ problem: RegistryLog.Problem) -> KafkaError {
     let topic: String = "topic \(SchemaTopic.name)"
-    let remedy: String = "This broker serves the schemas until it restarts. To restore them, see Docs/schemas.md"
+    let remedy: String = "This broker serves the schemas until it restarts. To restore them, see the manual's page on schemas"
     return switch problem {
     case .staleMetadata: KafkaError(.unknownTopicOrPartition, about: topic)
     case .noProgress: KafkaError(.offsetNotAvailable, about: topic)

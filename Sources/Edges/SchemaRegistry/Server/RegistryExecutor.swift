@@ -1,6 +1,6 @@
 import Dispatch
 
-/// Runs a registry on a queue of its own. Comparing large schemas can take seconds, and health checks must not wait for that.
+/// Runs a registry on a queue of its own. Reading or listing many schemas can take seconds, and health checks must not wait for that.
 final class RegistryExecutor: SerialExecutor {
   private let queue: DispatchQueue = DispatchQueue(label: "schema-registry")
 

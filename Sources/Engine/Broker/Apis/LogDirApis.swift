@@ -56,7 +56,7 @@ final class LogDirApis: Sendable {
       try? self.cache.catalog.partition(.name($0.topic), $0.partition).get()
     }
     response.remoteEnds = (wanted ?? []).ordered().compactMap(self.remoteEnd)
-    response.registryProblem = self.node.registryProblem.withLock { $0 }
+    (response.registryProblem, response.registryWarning) = self.node.registryStatus.withLock { $0 }
     context.respond(response)
   }
 

@@ -21,9 +21,10 @@ final class NodeAuthorization: Sendable {
   }
 
   /// Nil if the request needs no authorization.
-  func access(for client: ClientContext, api: ApiKey) -> RequestAccess? {
+  func access(for client: ClientContext, api: ApiKey, clientID: String? = nil) -> RequestAccess? {
     guard let authorizer = self.authorizer, !client.isOwnRequest else { return nil }
-    return RequestAccess(client: client, api: api, authorizer: authorizer, acls: self.metadata.acls, denials: self.denials)
+    return RequestAccess(
+      client: client, clientID: clientID, api: api, authorizer: authorizer, acls: self.metadata.acls, denials: self.denials)
   }
 
   /// Whether the client may read the unredacted metadata log, which holds credentials, on a node without an authorizer. Logs a denial.

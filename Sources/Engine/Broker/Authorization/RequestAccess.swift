@@ -6,13 +6,15 @@ import Wire
 final class RequestAccess: Sendable {
   let subject: AclSubject
   private let client: ClientContext
+  private let clientID: String?
   private let api: ApiKey
   private let authorizer: Authorizer
   /// Nil until the metadata log is loaded.
   private let acls: AclIndex?
   private let denials: DenialLog
 
-  init(client: ClientContext, api: ApiKey, authorizer: Authorizer, acls: AclIndex?, denials: DenialLog) {
+  init(client: ClientContext, clientID: String?, api: ApiKey, authorizer: Authorizer, acls: AclIndex?, denials: DenialLog) {
+    self.clientID = clientID
     self.subject = AclSubject(client.principal, host: client.host)
     (self.client, self.api, self.authorizer, self.acls, self.denials) = (client, api, authorizer, acls, denials)
   }
@@ -24,8 +26,18 @@ final class RequestAccess: Sendable {
   func allows(_ operation: AclOperation, _ type: AclResourceType, _ name: String, logsDenial: Bool = true) -> Bool {
     var isAllowed = self.decision(operation, type, name).isAllowed
     if isAllowed, type == .topic, let alias = Self.asciiAlias(of: name) { isAllowed = self.decision(operation, type, alias).isAllowed }
+    if !isAllowed, self.clientID == KnownSchemas.clientID, Self.registryNeeds(operation, type, name) {
+      return self.allowsCluster(.clusterAction, logsDenial: logsDenial) && self.isDeclaredNode
+    }
     if !isAllowed, logsDenial { self.denials.record(self.client, api: self.api.name, operation, type, name) }
     return isAllowed
+  }
+
+  /// A broker's schema registry is a client, and `CLUSTER_ACTION` is all that a broker needs.
+  private static func registryNeeds(_ operation: AclOperation, _ type: AclResourceType, _ name: String) -> Bool {
+    if operation == .describe { return true }
+    if type == .cluster { return operation == .alterConfigs }
+    return type == .topic && name == TopicName.schemas && [.read, .write, .create, .describeConfigs].contains(operation)
   }
 
   func allowsCluster(_ operation: AclOperation, logsDenial: Bool = true) -> Bool {

@@ -31,10 +31,12 @@ final class HostedTopic: Sendable {
   let offlineCount: Int
   let config: TopicConfig
   let validator: RecordBatchValidator
+  let schemas: SchemaIDCheck.Rules?
   /// What batches are compressed with before they are stored; nil keeps them as they came.
   let compression: (codec: CompressionCodec, level: Int?)?
 
-  init(name: String, id: KafkaUUID, slots: [Slot], config: TopicConfig) {
+  init(name: String, id: KafkaUUID, slots: [Slot], config: TopicConfig, schemas: SchemaIDCheck.Rules?) {
+    self.schemas = schemas
     self.name = name
     self.id = id
     self.slots = slots
@@ -64,7 +66,11 @@ final class HostedTopic: Sendable {
   func replacing(_ id: PartitionID, with slot: Slot) -> HostedTopic {
     var slots = self.slots
     slots[Int(id.rawValue)] = slot
-    return HostedTopic(name: self.name, id: self.id, slots: slots, config: self.config)
+    return self.with(slots)
+  }
+
+  func with(_ slots: [Slot]) -> HostedTopic {
+    HostedTopic(name: self.name, id: self.id, slots: slots, config: self.config, schemas: self.schemas)
   }
 
   /// Those that could not be opened for a reason that can pass.

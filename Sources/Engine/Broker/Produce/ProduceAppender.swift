@@ -7,6 +7,7 @@ import Model
 import NIOCore
 import Records
 import Replication
+import Synchronization
 import Wire
 
 /// Produce: validates batches where they lie, appends them, and answers at once (acks 0 and 1) or when they are committed (acks all).
@@ -16,24 +17,54 @@ final class ProduceAppender: Sendable {
   private let traffic: Traffic
   private let rejector: RequestRejector
   private let workspaces: WorkspacePool
+  /// Keeps a connection's order while one of its requests waits for the schema registry.
+  private let lines: TransactionalProduces
+  private let undecidedCount: Atomic<Int> = Atomic(0)
 
   init(node: NodeContext, cache: MetadataCache, traffic: Traffic, rejector: RequestRejector) {
     self.node = node
     self.cache = cache
     self.traffic = traffic
     self.rejector = rejector
+    self.lines = TransactionalProduces(loops: node.environment.loops)
     self.workspaces = WorkspacePool(loops: node.environment.loops)
   }
 
   typealias Place = PendingProduce.Place
 
+  /// A batch whose schema ID may have been registered a moment ago.
+  private typealias Undecided = (topic: HostedTopic, topicIndex: Int, partitionIndex: Int)
+
   /// Appends where this broker leads, and refuses the rest.
   func serveProduce(_ context: RequestContext, _ request: ProduceRequest, _ admission: TransactionAdmission = .none) {
     let catalog = self.cache.catalog
+    guard self.node.schemas.isNeeded else {
+      _ = self.append(context, request, admission, catalog)
+      return
+    }
+    let item = TransactionalProduces.Item(context: context, request: request, admission: admission)
+    if self.lines.enter(item) { self.serve(item) }
+  }
+
+  var waitsForSchemas: Bool { self.undecidedCount.load(ordering: .acquiring) > 0 }
+
+  /// Whether a request of the connection waits here, which no later one may pass.
+  func holdsRequest(of connectionID: UInt64) -> Bool { self.waitsForSchemas && self.lines.hasLine(connectionID) }
+
+  private func serve(_ first: TransactionalProduces.Item?) {
+    var next = first
+    while let item = next, self.append(item.context, item.request, item.admission, self.cache.catalog) {
+      next = self.lines.next(item.context.client.connectionID)
+    }
+  }
+
+  /// False if the request waits for the schema registry.
+  private func append(_ context: RequestContext, _ request: ProduceRequest, _ admission: TransactionAdmission, _ catalog: Catalog) -> Bool {
     let usesTopicIDs = context.version >= 13
     var response = ProduceResponse()
     response.responses.reserveCapacity(request.topicData.count)
     var waits: [Place] = []
+    var undecided: [Undecided] = []
     for topicData in request.topicData {
       let reference: TopicReference = usesTopicIDs ? .id(topicData.topicId) : .name(topicData.name)
       let topic = catalog.topic(reference)
@@ -45,9 +76,13 @@ final class ProduceAppender: Sendable {
         if !isAllowed {
           partition.fail(.topicAuthorizationFailed)
         } else if let topic {
-          self.produce(
-            partitionData, request, topic, context, admission, &partition, &waits, topicIndex: response.responses.count,
-            answered.partitionResponses.count)
+          let (row, column) = (response.responses.count, answered.partitionResponses.count)
+          var isUndecided = false
+          self.produce(partitionData, request, topic, context, admission, &partition, &waits, topicIndex: row, column, &isUndecided)
+          if isUndecided {
+            undecided.append((topic, row, column))
+            partition = .init(index: partitionData.index, baseOffset: -1)
+          }
         } else {
           partition.fail(Catalog.unknownTopicCode(reference))
         }
@@ -59,6 +94,47 @@ final class ProduceAppender: Sendable {
       }
       response.responses.append(answered)
     }
+    if undecided.isEmpty {
+      self.finish(context, request, response, waits)
+    } else {
+      self.decide(undecided, of: .init(context: context, request: request, admission: admission), response, waits)
+    }
+    return undecided.isEmpty
+  }
+
+  private func decide(_ undecided: [Undecided], of item: TransactionalProduces.Item, _ response: ProduceResponse, _ waits: [Place]) {
+    self.undecidedCount.add(1, ordering: .releasing)
+    self.node.schemas.refresh { failure in
+      defer { self.undecidedCount.subtract(1, ordering: .releasing) }
+      var (response, waits) = (response, waits)
+      for (topic, row, column) in undecided {
+        let data = item.request.topicData[row].partitionData[column]
+        var (answer, isUnknown) = (response.responses[row].partitionResponses[column], false)
+        if let current = self.cache.catalog.topic(.id(topic.id)) {
+          self.produce(data, item.request, current, item.context, item.admission, &answer, &waits, topicIndex: row, column, &isUnknown)
+        } else {
+          answer.fail(.unknownTopicOrPartition)
+        }
+        if isUnknown, let failure {
+          // Every client retries on this code, and knows that nothing was written.
+          answer.fail(.notEnoughReplicas, "The broker does not know a schema ID of the batch, and cannot read the schemas: \(failure)")
+          answer.recordErrors = []
+          if case .success(let partition) = topic.partition(PartitionID(data.index)), case .bytes(let records)? = data.records,
+            let header = records.withUnsafeReadableBytes({ BatchHeader(reading: $0) })
+          {
+            LeaderLogWriter(partition).expectRetry(by: header.producerID)
+          }
+        }
+        if answer.errorCode != .none { self.traffic.noteRefusal(answer.errorCode, topic: topic.id) }
+        response.responses[row].partitionResponses[column] = answer
+      }
+      self.finish(item.context, item.request, response, waits)
+      self.serve(self.lines.next(item.context.client.connectionID))
+    }
+  }
+
+  @inline(__always)
+  private func finish(_ context: RequestContext, _ request: ProduceRequest, _ response: ProduceResponse, _ waits: [Place]) {
     if request.acks == 0 { return self.endUnacknowledged(context, response) }
     if waits.isEmpty { return context.respond(response) }
     let pending = PendingProduce(context, response, places: waits, appender: self, node: self.node)
@@ -70,7 +146,7 @@ final class ProduceAppender: Sendable {
     _ data: ProduceRequest.PartitionProduceData, _ request: ProduceRequest, _ topic: HostedTopic,
     _ context: RequestContext, _ admission: TransactionAdmission,
     _ answer: inout ProduceResponse.PartitionProduceResponse, _ waits: inout [Place], topicIndex: Int,
-    _ partitionIndex: Int
+    _ partitionIndex: Int, _ hasUnknownSchema: inout Bool
   ) {
     let partition: Partition
     switch topic.partition(PartitionID(data.index)) {
@@ -89,12 +165,13 @@ final class ProduceAppender: Sendable {
     do throws(BatchRefusal) {
       batch = try self.workspaces.validate(with: topic.validator) { validator, workspace throws(BatchRefusal) in
         let batch = try validator.validate(
-          records, produceVersion: context.version, now: self.node.environment.wallClock(), workspace: workspace)
+          records, produceVersion: context.version, now: self.node.environment.wallClock(), workspace: workspace, schemas: topic.schemas)
         guard let compression = topic.compression else { return batch }
         return try validator.recompressed(batch, codec: compression.codec, level: compression.level, workspace: workspace)
       }
     } catch {
       answer.fail(error.code, error.message)
+      hasUnknownSchema = error.dependsOnRegistry
       answer.recordErrors = error.records.map { .init(batchIndex: $0.index, batchIndexErrorMessage: $0.message) }
       let header: BatchHeader? = records.withUnsafeReadableBytes { BatchHeader(reading: $0) }
       if header?.magic == 2, header?.totalByteCount == records.readableBytes { Self.noteLogStart(of: partition, in: &answer) }

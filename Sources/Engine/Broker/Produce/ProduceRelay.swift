@@ -59,7 +59,7 @@ final class ProduceRelay: Sendable {
           }
         }
         if !self.handover.putBack(item, changeCount: changeCount) { return }
-      case .elsewhere(let leaders) where !self.handover.isOver:
+      case .elsewhere(let leaders) where !self.handover.isOver && !self.appender.holdsRequest(of: connectionID):
         let now = self.node.environment.now()
         self.handover.noteSent(now)
         RelayedProduce(
@@ -122,7 +122,7 @@ final class ProduceRelay: Sendable {
   }
 
   private func drain(until deadline: Instant, _ ready: @escaping @Sendable () -> Void) {
-    let isDrained = !self.cache.catalog.hostedPartitions.contains { $0.isAwaitingCommit }
+    let isDrained = !self.appender.waitsForSchemas && !self.cache.catalog.hostedPartitions.contains { $0.isAwaitingCommit }
     if isDrained || self.node.environment.now() >= deadline { return ready() }
     _ = self.node.environment.schedule(after: Self.drainPause) { self.drain(until: deadline, ready) }
   }

@@ -9,6 +9,7 @@ final class TransactionalProduces: Sendable {
   struct Item: Sendable {
     var context: RequestContext
     var request: ProduceRequest
+    var admission: TransactionAdmission = .none
   }
   /// What waits behind the request that is being served. A connection without one has no line.
   private let lines: PerLoop<[UInt64: [Item]]>
@@ -27,6 +28,8 @@ final class TransactionalProduces: Sendable {
       return false
     }
   }
+
+  func hasLine(_ connectionID: UInt64) -> Bool { self.lines.part(of: connectionID).state.withLock { $0[connectionID] != nil } }
 
   /// The one before has been served.
   func next(_ connectionID: UInt64) -> Item? {

@@ -62,7 +62,9 @@ final class PartitionLoading: Sendable {
         guard let loaded else { return }
         done(
           zip(self.topics, loaded).map { topic, slots in
-            HostedTopic(name: topic.name, id: topic.id, slots: slots, config: self.config(of: topic))
+            let config: TopicConfig = self.config(of: topic)
+            return HostedTopic(
+              name: topic.name, id: topic.id, slots: slots, config: config, schemas: self.node.schemas.rules(for: topic.name, config))
           })
       }
     }

@@ -126,7 +126,9 @@ final class ReplicaManager: Sendable {
       hasOtherSlots = true
     }
     if existing != nil, isReconfigured { self.node.events.record(.topicConfigChanged(topic: topic.name)) }
-    return isReconfigured || hasOtherSlots ? HostedTopic(name: topic.name, id: topic.id, slots: slots, config: config) : nil
+    guard isReconfigured || hasOtherSlots else { return nil }
+    return HostedTopic(
+      name: topic.name, id: topic.id, slots: slots, config: config, schemas: self.node.schemas.rules(for: topic.name, config))
   }
 
   /// Makes the partition what its image says. Returns what stands in its place from now on; nil: the same as before.
@@ -274,7 +276,7 @@ final class ReplicaManager: Sendable {
         if place == changed.count { changed.append((topic, topic.slots)) }
         changed[place].slots[Int(id.rawValue)] = slot
       }
-      let topics = changed.map { HostedTopic(name: $0.topic.name, id: $0.topic.id, slots: $0.slots, config: $0.topic.config) }
+      let topics = changed.map { $0.topic.with($0.slots) }
       self.publish(catalog.updated(image: catalog.image, removing: [], adding: topics), opened: opened)
     }
     for (topic, _) in changed { self.partitionReplaced(topic.name) }
@@ -421,7 +423,7 @@ final class ReplicaManager: Sendable {
           slots[Int(id.rawValue)] = .offline(canPass: true)
           released.append((topic.id, name))
         }
-        if released.count > countBefore { topics.append(HostedTopic(name: topic.name, id: topic.id, slots: slots, config: topic.config)) }
+        if released.count > countBefore { topics.append(topic.with(slots)) }
       }
       if !isAnyLeft { self.directories.forgetReplaced() }
       if !topics.isEmpty { self.publish(catalog.updated(image: catalog.image, removing: [], adding: topics)) }

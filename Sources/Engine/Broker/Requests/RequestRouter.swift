@@ -33,7 +33,7 @@ final class RequestRouter: Sendable {
     guard let route = self.routes[header.apiKey], route.isServed(on: client.role), route.versions.contains(header.apiVersion) else {
       return self.handleUnserved(context, reader)
     }
-    context.access = self.node.authorization.access(for: client, api: route.key)
+    context.access = self.node.authorization.access(for: client, api: route.key, clientID: header.clientId)
     do throws(WireError) { try dispatch(route, context, reader) } catch {
       self.rejector.refuse(context, "\(route.key.name) v\(header.apiVersion): \(error)")
     }

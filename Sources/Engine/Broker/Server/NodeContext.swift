@@ -20,8 +20,9 @@ final class NodeContext: Sendable {
   let authorization: NodeAuthorization
   let quotas: ClientQuotas
   let deadlines: DeadlineQueue
-  /// Why the built-in schema registry cannot read its topic; empty if it can, or is off.
-  let registryProblem: Mutex<String> = Mutex("")
+  /// Why the built-in schema registry cannot read its topic, and what is amiss in that topic. Empty if all is well, or it is off.
+  let registryStatus: Mutex<(problem: String, warning: String)> = Mutex(("", ""))
+  let schemas: KnownSchemas = KnownSchemas()
   private let phase = Atomic(Phase.loading)
   /// It was admitted to the cluster once, and could serve.
   private let hasStarted = Atomic(false)

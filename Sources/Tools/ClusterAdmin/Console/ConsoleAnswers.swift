@@ -38,7 +38,7 @@ package final class ConsoleAnswers: Sendable {
     } catch let error as KafkaError {
       throw ConsoleRefusal(Self.status(of: error), error.description)
     } catch let error as RegistryFailure {
-      throw ConsoleRefusal([403, 404].contains(error.status) ? error.status : 502, error.description)
+      throw ConsoleRefusal([403, 404, 409, 422].contains(error.status) ? error.status : 502, error.description)
     } catch let error where error is CommandFailure || error is SchemaError {
       throw ConsoleRefusal(400, "\(error)")
     } catch {
@@ -79,7 +79,7 @@ package final class ConsoleAnswers: Sendable {
     case .records(let query): return try await ConsoleRecords(self.configuration).read(query, registry.map { RecordDecoder($0) })
     case .view(let view, let arguments): return try await self.views.document(view, arguments, registry)
     case .action(let action, let arguments, let isPreview):
-      return try await ConsoleChange(arguments: arguments, isPreview: isPreview, admin: self.admin).run(action).json
+      return try await ConsoleChange(arguments: arguments, isPreview: isPreview, admin: self.admin, registry: registry).run(action).json
     case .elect, .createTopic, .produce: return try await self.change(question, registry)
     }
   }
@@ -145,10 +145,9 @@ package final class ConsoleAnswers: Sendable {
     case .createTopic(let name, let partitions, let replicationFactor):
       _ = try await self.admin.createTopics([NewTopic(name, partitions: partitions, replicationFactor: replicationFactor)])[0].get()
     case .produce(let topic, let partition, let key, let value):
-      var record = ProducerRecord(topic: topic, partition: partition, key: key.map { Array($0.utf8) }, value: value.map { Array($0.utf8) })
-      for (suffix, isKey) in [("-key", true), ("-value", false)] {
-        if let registry { try await RecordEncoder(registry, subject: topic + suffix, isKey: isKey)?.encodeText(of: &record) }
-      }
+      let record = try await ProducerRecord(
+        topic: topic, partition: partition, key: RecordEncoder.encode(key, isKey: true, for: topic, registry),
+        value: RecordEncoder.encode(value, isKey: false, for: topic, registry))
       let producer = try KafkaProducer(ProducerConfiguration(self.configuration))
       let result: Result<RecordMetadata, KafkaError>
       do throws(KafkaError) { result = .success(try await producer.send(record)) } catch { result = .failure(error) }

@@ -84,7 +84,10 @@ package struct SubjectReport {
     if let json = Array(text.utf8).withUnsafeBytes({ try? JSONParser.parse($0, keepsNumberText: true) }) {
       return Self.layOut(json, depth: 0)
     }
-    return text.dropLast(text.last?.isNewline == true ? 1 : 0).split(omittingEmptySubsequences: false) { $0.isNewline }.map(String.init)
+    // Unicode's other line breaks can be in a string.
+    let breaks: [Character?] = ["\n", "\r\n", "\r"]
+    return text.dropLast(breaks.contains(text.last) ? 1 : 0).split(omittingEmptySubsequences: false) { breaks.contains($0) }.map(
+      String.init)
   }
 
   /// Each field gets its own line, and a short one no more than that.

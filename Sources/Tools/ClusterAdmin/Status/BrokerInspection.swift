@@ -31,6 +31,7 @@ package struct BrokerInspection: Sendable {
   var remoteStore: DescribeLogDirsResponse.RemoteStore?
   var tieredReplicas: [DescribeLogDirsResponse.TieredReplica] = []
   var registryProblem: String = ""
+  var registryWarning: String = ""
   /// Nil if the broker is not Apus, or did not describe them.
   var mirrors: DescribeMirrorsResponse?
   /// Why tiered storage, the registry or the mirrors were not described.
@@ -87,6 +88,7 @@ package struct BrokerInspection: Sendable {
       return inspection
     }
     inspection.registryProblem = storage.registryProblem
+    inspection.registryWarning = storage.registryWarning
     (inspection.remoteStore, inspection.tieredReplicas) = (storage.remoteStore, storage.tieredReplicas)
     inspection.heldReplicas = storage.heldReplicas.map { ("\($0.topic)-\($0.partitionIndex)", $0.reason) }
     for result in storage.results.sorted(by: { $0.logDir < $1.logDir }) {

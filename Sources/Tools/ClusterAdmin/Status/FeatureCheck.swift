@@ -17,6 +17,10 @@ struct FeatureCheck {
     let addresses: [AddressStatus] = AddressStatus.all(state)
     (self.faults, self.warnings) = (addresses.compactMap { $0.fault }, addresses.compactMap { $0.warning(among: addresses) })
     for mirror in MirrorStatus.all(state.inspections.values.compactMap { $0.mirrors }) { self.judge(mirror) }
+    for text in Set(state.inspections.values.flatMap { $0.registryWarning.split(separator: "\n") }).sorted() {
+      self.warnings.append(
+        Diagnosis(kind: .schemaRegistry, problem: String(text), advice: "see \"Repair\" on the manual's page on schemas"))
+    }
     for broker in state.cluster.brokers where broker.isFenced != true {
       guard let inspection = state.inspections[broker.id] else { continue }
       if let error = inspection.omission {

@@ -1,3 +1,4 @@
+import Base
 import ClusterAdmin
 import FoundationEssentials
 import JSON
@@ -157,6 +158,11 @@ enum RecordEnvelope {
         begin(#"Message":"#)
         JSONText.append(message, to: &output)
       }
+      begin(#"Encoded":""#)
+      if let encoded = decoded?.encoded { Base64Text.append(encoded, to: &output) }
+      output.append(UInt8(ascii: "\""))
+      begin(#"Checksum":"#)
+      DecimalText.append(OriginalBytes.checksum(json, message: decoded?.message), to: &output)
     } else if !Self.append(bytes, to: &output) {
       begin(#"Base64":"#)
       Self.append(bytes, asBase64: true, to: &output)

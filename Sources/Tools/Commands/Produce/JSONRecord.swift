@@ -1,3 +1,4 @@
+import Base
 import FoundationEssentials
 import JSON
 import KafkaClient
@@ -6,11 +7,20 @@ import Schemas
 
 /// A record in the JSON envelope that `consume --json` writes and kcat calls `-J`.
 enum JSONRecord {
-  typealias Encoders = (key: RecordEncoder?, value: RecordEncoder?)
+  struct Encoders {
+    var key: RecordEncoder?
+    var value: RecordEncoder?
+    var original: OriginalBytes = OriginalBytes()
+    /// Set if a registry was named, but has no subject for the topic.
+    var reasonToOnlyCopy: String?
+  }
 
   struct Failure: Error, CustomStringConvertible {
     var description: String
+    /// The line can be read again once this schema is fetched.
+    var neededSchema: SchemaTag?
     init(_ description: String) { self.description = description }
+    init(needing tag: SchemaTag) { (self.description, self.neededSchema) = ("", tag) }
   }
 
   /// What makes a record, by the names that are told to people.
@@ -19,11 +29,12 @@ enum JSONRecord {
   /// What only describes a stored record, in the output of `consume --json` and of kcat; of no use here.
   private static let descriptions = ["topic", "offset", "tstype", "broker", "deliveryCount"]
     + ["keySchemaId", "payloadSchemaId", "keyError", "payloadError", "keyMessage", "payloadMessage"]
+    + ["keyEncoded", "payloadEncoded", "keyChecksum", "payloadChecksum"]
 
   /// Reads one line. `payload` or `value` is the value, absent or null a tombstone; `key`, `partition`, `ts` (milliseconds) and `headers`
   /// (a list of alternating names and values, or an object) may be left out. Members that only describe a stored record are ignored, others
   /// refused: a name that is misspelt would lose its value.
-  static func parse(_ line: UnsafeRawBufferPointer, topic: String, encoders: Encoders = (nil, nil)) throws(Failure) -> ProducerRecord {
+  static func parse(_ line: UnsafeRawBufferPointer, topic: String, encoders: Encoders = Encoders()) throws(Failure) -> ProducerRecord {
     let value: JSONValue
     do throws(JSONParser.Failure) { value = try JSONParser.parse(line, keepsNumberText: true) } catch {
       // A record that ends with a line break has an open string on the line before.
@@ -50,19 +61,26 @@ enum JSONRecord {
     }
     record.headers = try Self.headers(value["headers"])
     for (name, encoded) in members where Self.base64Fields.contains(name) { try Self.apply(name, encoded, of: value, to: &record) }
-    try Self.encode(value["key"], "key", of: value, with: encoders.key, into: &record)
-    try Self.encode(value["payload"] ?? value["value"], "payload", of: value, with: encoders.value, into: &record)
+    try Self.encode(value["key"], "key", of: value, with: encoders, into: &record)
+    try Self.encode(value["payload"] ?? value["value"], "payload", of: value, with: encoders, into: &record)
     return record
   }
 
   /// Base64, and what `consume` could not decode, stay as they are. Null is a tombstone unless it was decoded.
   private static func encode(
-    _ part: JSONValue?, _ name: String, of line: JSONValue, with encoder: RecordEncoder?, into record: inout ProducerRecord
+    _ part: JSONValue?, _ name: String, of line: JSONValue, with encoders: Encoders, into record: inout ProducerRecord
   ) throws(Failure) {
     func has(_ suffix: String) -> Bool { line[name + suffix].map { $0 != .null } ?? false }
-    guard let encoder else {
+    if let part, !has("Base64"), let bytes = try encoders.original.bytes(of: part, name, in: line, headers: record.headers) {
+      if name == "key" { record.key = bytes } else { record.value = bytes }
+      return
+    }
+    guard let encoder = name == "key" ? encoders.key : encoders.value else {
+      if let reason = encoders.reasonToOnlyCopy, line["tstype"] == nil, line["payloadEncoded"] == nil { throw Failure(reason) }
       guard has("SchemaId") else { return }
-      throw Failure("the \(name) was decoded, but has no subject to encode it by; to copy the bytes, consume with --no-schema")
+      throw Failure(
+        "the decoded \(name) was edited or comes from another registry, and has no subject to encode it by; "
+          + "to copy the bytes, consume with --no-schema")
     }
     guard let part, !has("Base64"), !has("Error") else { return }
     if case .null = part, !has("SchemaId") { return }

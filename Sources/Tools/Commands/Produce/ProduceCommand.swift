@@ -169,13 +169,14 @@ struct ProduceCommand: AsyncParsableCommand {
     var parser = LineParser(
       topic: self.topic, partition: self.partition, keySeparator: self.keySeparator.map(LineParser.separator), isJSON: self.json,
       headers: self.header.map { RecordHeader($0.name, text: $0.value) })
-    parser.encoders = try await self.schemas.encoders(for: self.topic, self.client)
+    parser.encoders = try await self.schemas.encoders(for: self.topic, mayCopy: self.json, self.client)
     var bytes = 0
     while true {
       do { try reader.fill() } catch let failure as SystemFailure { throw self.unreadable(failure) }
       if reader.isDone { return bytes }
       var refusal: KafkaError?
       var isBlocked = false
+      var neededSchema: SchemaTag?
       let timestamp = WallClock.milliseconds()
       producer.withState { state in
         reader.forEachLine { line, number in
@@ -189,7 +190,7 @@ struct ProduceCommand: AsyncParsableCommand {
             case .refused(let error): refusal = error
             }
           } catch {
-            refusal = KafkaError(.invalidArgument, error.reason)
+            if let tag = error.neededSchema { neededSchema = tag } else { refusal = KafkaError(.invalidArgument, error.reason) }
           }
           return false
         }
@@ -197,6 +198,7 @@ struct ProduceCommand: AsyncParsableCommand {
       for warning in parser.timestamps.takeWarnings() { StandardError.notice("Warning: \(warning)") }
       if let refusal, case .invalidArgument = refusal.kind { throw LineReader.BadLine(number: reader.lineNumber, reason: refusal.message) }
       if let refusal { throw refusal }
+      if let neededSchema { try await parser.encoders.original.fetch(neededSchema, for: self.topic) }
       if isBlocked { try await producer.ready(for: self.topic) }
       let (hasFailed, delivered) = tally.counts.withLock { ($0.failed > 0, $0.delivered) }
       if hasFailed { return bytes }
@@ -207,7 +209,10 @@ struct ProduceCommand: AsyncParsableCommand {
 
 /// Makes records of lines as the options say.
 struct LineParser {
-  struct Failure: Error { var reason: String }
+  struct Failure: Error {
+    var reason: String
+    var neededSchema: SchemaTag?
+  }
 
   let topic: String
   let partition: Int32?
@@ -215,7 +220,7 @@ struct LineParser {
   let isJSON: Bool
   let headers: [RecordHeader]
   var timestamps: TimestampCheck = TimestampCheck()
-  var encoders: JSONRecord.Encoders = (nil, nil)
+  var encoders: JSONRecord.Encoders = .init()
 
   mutating func offer(
     _ line: UnsafeRawBufferPointer, number: Int, to state: inout ProducerState, timestamp: Int64
@@ -274,7 +279,7 @@ struct LineParser {
     do throws(JSONRecord.Failure) {
       record = try JSONRecord.parse(line, topic: self.topic, encoders: self.encoders)
     } catch {
-      throw Failure(reason: error.description)
+      throw Failure(reason: error.description, neededSchema: error.neededSchema)
     }
     if let given = record.timestamp { self.timestamps.check(given, line: number) }
     return self.offer(record, to: &state, timestamp: timestamp)

@@ -79,11 +79,11 @@ struct EncodingOptions: ParsableArguments {
   }
 
   /// With a context's registry, a topic without subjects takes plain records.
-  func encoders(for topic: String, _ options: ClientOptions) async throws -> JSONRecord.Encoders {
+  func encoders(for topic: String, mayCopy: Bool, _ options: ClientOptions) async throws -> JSONRecord.Encoders {
     let source: RegistryOptions = self.common.registry
     guard !self.common.noSchema,
       let registry = try self.needsValue || self.needsKey ? source.client(options) : source.optionalClient(options)
-    else { return (nil, nil) }
+    else { return JSONRecord.Encoders() }
     let (keySubject, subject): (String, String) = (self.keySubject ?? topic + "-key", self.subject ?? topic + "-value")
     let key: RecordEncoder? =
       self.common.rawKeys && !self.needsKey
@@ -93,9 +93,13 @@ struct EncodingOptions: ParsableArguments {
     let value: RecordEncoder? = try await RecordEncoder(
       registry, subject: subject, isKey: false, version: self.schemaVersion, message: self.message, usesHeader: self.schemaHeader)
     if key == nil, self.needsKey { throw CommandFailure("subject '\(keySubject)' does not exist; see `apus schema list`") }
+    var encoders: JSONRecord.Encoders = JSONRecord.Encoders(key: key, value: value)
+    (encoders.original.registry, encoders.original.isWanted) = (registry, (!self.needsKey && !self.schemaHeader, !self.needsValue))
     if value == nil, self.needsValue || source.schemaRegistry != nil && key == nil {
-      throw CommandFailure("subject '\(subject)' does not exist; create it with `apus schema register`, or name another with --subject")
+      let reason: String = "subject '\(subject)' does not exist; create it with `apus schema register`, or name another with --subject"
+      guard mayCopy, !self.needsValue else { throw CommandFailure(reason) }
+      encoders.reasonToOnlyCopy = reason
     }
-    return (key, value)
+    return encoders
   }
 }

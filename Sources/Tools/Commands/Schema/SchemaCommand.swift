@@ -1,4 +1,5 @@
 import ArgumentParser
+import Base
 import ClusterAdmin
 import CommandSupport
 import JSON
@@ -22,9 +23,14 @@ struct SchemaTarget: ParsableArguments {
 
   func registry() throws -> RegistryClient { try self.options.client(self.client) }
 
+  /// A printed schema must still parse: JSON and Protobuf both read `\uXXXX` in a string, and neither in an indentation.
+  private static func escaped(_ line: String) -> String {
+    TerminalText.escapedAsJSON(line.replacing("\t", with: "  "))
+  }
+
   func print(_ json: JSONValue, or lines: [String]) {
     var output: StandardOutput = StandardOutput()
-    for line in self.json ? [json.text] : lines.map(TerminalText.escaped) { output.line(line) }
+    for line in self.json ? [json.text] : lines.map(Self.escaped) { output.line(line) }
   }
 }
 

@@ -32,23 +32,11 @@ struct SchemaSubmission: ParsableArguments {
     throw ValidationError("Cannot tell the format of \(self.file). Specify --type.")
   }
 
-  func body(_ registry: RegistryClient) async throws -> [(String, JSONValue)] {
+  func draft(_ registry: RegistryClient) async throws -> SchemaDraft {
     let text: String = try TextFile.read(self.file)
-    var references: [JSONValue] = []
-    for pair in self.reference {
-      let colon: String.Index = pair.value.lastIndex(of: ":") ?? pair.value.endIndex
-      let number: Int64? = Int64(pair.value[colon...].dropFirst())
-      let subject: String = number == nil ? pair.value : String(pair.value[..<colon])
-      let version: JSONValue = try await registry.version(number, of: subject)["version"] ?? .null
-      references.append(.object([("name", .string(pair.name)), ("subject", .string(subject)), ("version", version)]))
-    }
-    return [("schema", .string(text)), ("schemaType", .string(try self.format(of: text).rawValue)), ("references", .array(references))]
-  }
-
-  /// Confluent's API wraps each reason as `{errorType:'RULE', description:'...'}`.
-  static func readable(_ reason: String) -> String {
-    guard reason.hasPrefix("{errorType:'") else { return reason }
-    return String(reason.dropFirst(12).dropLast(2)).replacing("', description:'", with: ": ", maxReplacements: 1)
+    return try await SchemaDraft(
+      text, format: self.format(of: text), references: self.reference.map { ($0.name, $0.value) }, normalizes: self.normalize,
+      for: self.subject, registry)
   }
 }
 
@@ -63,14 +51,13 @@ struct SchemaCheck: AsyncParsableCommand {
 
   func run() async throws {
     let (registry, subject): (RegistryClient, String) = (try self.target.registry(), self.submission.subject)
-    let result: JSONValue = try await registry.call(
-      "POST", ["compatibility", "subjects", subject, "versions"], query: "verbose=true&normalize=\(self.submission.normalize)",
-      body: .object(self.submission.body(registry)))
-    guard result["is_compatible"] == true else {
-      let reasons: [String] = (result["messages"]?.elements ?? []).map { "  " + SchemaSubmission.readable($0.stringValue ?? "") }
-      self.target.print(result, or: ["Subject \(subject) would reject the schema:"] + reasons)
+    let draft: SchemaDraft = try await self.submission.draft(registry)
+    let (result, reasons): (JSONValue, [String]?) = try await draft.check()
+    if let reasons {
+      self.target.print(result, or: ["Subject \(subject) would reject the schema:"] + reasons.map { "  " + $0 })
       throw ExitCode(2)
     }
+    for warning in await draft.warnings() { StandardError.line("Warning: \(warning)") }
     let isNew: Bool = (try? await registry.version(nil, of: subject)) == nil
     self.target.print(result, or: [isNew ? "The schema is valid. Subject \(subject) has no version to compare it with." : "Compatible."])
   }
@@ -88,11 +75,11 @@ struct SchemaRegister: AsyncParsableCommand {
   @OptionGroup var target: SchemaTarget
 
   func run() async throws {
-    let registry: RegistryClient = try self.target.registry()
-    var body: [(String, JSONValue)] = try await self.submission.body(registry)
-    for case (let name, let number?) in [("id", self.id), ("version", self.schemaVersion)] { body.append((name, .integer(number))) }
-    let result: JSONValue = try await registry.call(
-      "POST", ["subjects", self.submission.subject, "versions"], query: "normalize=\(self.submission.normalize)", body: .object(body))
+    let draft: SchemaDraft = try await self.submission.draft(self.target.registry())
+    var more: [(String, JSONValue)] = []
+    for case (let name, let number?) in [("id", self.id), ("version", self.schemaVersion)] { more.append((name, .integer(number))) }
+    let result: JSONValue = try await draft.register(with: more)
+    for warning in await draft.warnings() { StandardError.line("Warning: \(warning)") }
     let version: String = result["version"].map { " as version \($0.text)," } ?? ""
     self.target.print(result, or: ["Subject \(self.submission.subject) has the schema\(version) with ID \(result["id"]?.text ?? "?")."])
   }

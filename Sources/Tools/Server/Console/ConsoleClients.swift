@@ -11,7 +11,6 @@ import TLS
 struct ConsoleClients: Sendable {
   /// Has the node's own credentials.
   let node: any ConsoleBackend
-  let nodeConfiguration: @Sendable (_ clientID: String) -> ClientConfiguration
   private let backend: any ConsoleBackend.Type
   private let bootstrap: @Sendable () -> [BrokerAddress]
   private let tls: ClientTLS?
@@ -27,11 +26,6 @@ struct ConsoleClients: Sendable {
     let names = listener.name == interBroker ? ownNames : [listener.name]
     self.backend = backend
     self.node = backend.init(secure: { security.secure(&$0, listener: interBroker) }, { Self.brokers(broker, listeners, on: ownNames) })
-    self.nodeConfiguration = { clientID in
-      var configuration: ClientConfiguration = .init(bootstrap: Self.brokers(broker, listeners, on: ownNames), clientID: clientID)
-      security.secure(&configuration, listener: interBroker)
-      return configuration
-    }
     self.bootstrap = { Self.brokers(broker, listeners, on: names) }
     let context = security.credentials(of: listener.name)?.tls.map { server in
       var settings = server.settings
@@ -46,6 +40,15 @@ struct ConsoleClients: Sendable {
     let quiet = Logger(label: "apus") { _ in SwiftLogNoOpLogHandler() }
     let entries = (try? context?.get()).map { [CertificateReloader.Entry(listener: listener.name, context: $0)] } ?? []
     self.reloader = CertificateReloader(entries, interval: config.security.reloadInterval, settings: StaticConfig(), log: quiet)
+  }
+
+  /// With the node's own credentials.
+  static func configuration(_ clientID: String, _ broker: Broker, _ listeners: [Listener], _ security: NodeSecurity) -> ClientConfiguration
+  {
+    let names: [String] = [broker.config.interBrokerListenerName, broker.config.interBrokerFallbackName].compactMap { $0 }
+    var configuration: ClientConfiguration = .init(bootstrap: Self.brokers(broker, listeners, on: names), clientID: clientID)
+    security.secure(&configuration, listener: broker.config.interBrokerListenerName)
+    return configuration
   }
 
   /// A client with connections and caches of its own. It is anonymous if `sasl` is nil.

@@ -104,6 +104,9 @@ struct LeaderLogWriter: Sendable {
     return result
   }
 
+  /// The producer will send a batch again, so its later ones must go on waiting.
+  func expectRetry(by producer: ProducerID) { self.partition.state.withLock { $0.leaderWriter.sequenceGaps.close(producer) } }
+
   /// A producer that the log does not know begins with its first batch, unless that does not come.
   private func write(
     _ header: BatchHeader, _ bytes: ByteBuffer, _ state: inout Partition.State, admitsStrangers: Bool, now: Instant

@@ -75,6 +75,7 @@ final class DeadLetterWriter: Sendable {
       throw ApiError(.invalidConfig, "the topic does not exist. Create it with \(enable).")
     }
     guard topic.config.acceptsDeadLetters else { throw ApiError(.invalidConfig, "the topic needs the config \(enable).") }
+    if topic.schemas != nil { throw ApiError(.invalidConfig, "schema validation would reject letters. Turn it off for this topic.") }
     if topic.config.cleanupPolicy.contains(.compact) {
       throw ApiError(.invalidConfig, "compaction would drop letters, and rejects those without a key. Set cleanup.policy=delete.")
     }

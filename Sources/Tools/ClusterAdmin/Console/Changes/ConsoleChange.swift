@@ -1,6 +1,7 @@
 import Console
 import JSON
 import KafkaClient
+import SchemaRegistry
 
 /// One `ConsoleAction`, or its preview.
 struct ConsoleChange {
@@ -33,6 +34,7 @@ struct ConsoleChange {
   let arguments: ConsoleArguments
   let isPreview: Bool
   let admin: KafkaAdmin
+  let registry: RegistryClient?
 
   func run(_ action: ConsoleAction) async throws -> Effect {
     switch action {
@@ -50,6 +52,7 @@ struct ConsoleChange {
     case .setQuotas: try await AccessChange(self).setQuotas()
     case .subscribe: try await self.subscribe()
     case .unsubscribe: try await self.unsubscribe()
+    case .registerSchema: try await SchemaChange(self).register()
     }
   }
 

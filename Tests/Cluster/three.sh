@@ -20,12 +20,16 @@ running() {
 }
 
 start() {
-  local client=$((9090 + 2 * $1))
+  local client=$((9090 + 2 * $1)) registry=127.0.0.1:$((8080 + $1))
+  if (: <>"/dev/tcp/${registry/://}") 2>/dev/null; then
+    echo "${0##*/}: another program uses $registry, so node $1 serves no schema registry" >&2
+    registry=
+  fi
   nohup "$apus" start --data "$data/node-$1" --set node.id="$1" --set process.roles=broker,controller \
     --set controller.quorum.voters="$voters" --set controller.listener.names=CONTROLLER \
     --set listeners="PLAINTEXT://127.0.0.1:$client,CONTROLLER://127.0.0.1:$((client + 1))" \
     --set http.listener="127.0.0.1:$((9643 + $1))" --set default.replication.factor=3 --set min.insync.replicas=2 \
-    >"$data/node-$1.out" 2>>"$data/node-$1.log" </dev/null &
+    --set schema.registry.listener="$registry" >"$data/node-$1.out" 2>>"$data/node-$1.log" </dev/null &
   echo $! >"$data/node-$1.pid"
 }
 
@@ -48,6 +52,7 @@ Three nodes are running, with their data in $data. Try:
   $apus cluster explain orders 0             # show each change and its cause
   $(printf %-42s "$up_command") # restart the killed node
 Web console: http://127.0.0.1:9645/ (nodes 1 to 3 use ports 9644 to 9646)
+Schema registry: http://127.0.0.1:8081 (nodes 1 to 3 use ports 8081 to 8083)
 Logs: $data/node-*.log
 Stop the cluster with \`$down_command\`.
 TEXT

@@ -63,7 +63,7 @@ def test_the_licenses_are_included(tree):
 
 
 def test_the_commands_of_the_readme(archive, tmp_path):
-    for port in [*range(9092, 9098), *range(9644, 9647)]:
+    for port in [*range(9092, 9098), *range(9644, 9647), *range(8081, 8084)]:
         try:
             socket.create_server(("127.0.0.1", port)).close()
         except OSError:
@@ -73,6 +73,9 @@ def test_the_commands_of_the_readme(archive, tmp_path):
     try:
         output = run("bash", "-euo", "pipefail", "-c", script, cwd=tmp_path, env={**PLAIN_ENVIRONMENT, "HOME": str(tmp_path)}).stdout
         assert not list(tmp_path.glob("apus-cluster/*.pid"))
+        example = re.findall(r"^```console\n(.*?)^```$", (ROOT / "Docs/schemas.md").read_text(), re.DOTALL | re.MULTILINE)[0]
+        script = f"PATH={tmp_path}/apus/bin:$PATH; apus-local-cluster up; {example}"
+        assert '{"id":7}' in run("bash", "-euc", script, cwd=tmp_path, env={**PLAIN_ENVIRONMENT, "HOME": str(tmp_path)}).stdout
     finally:
         run(tmp_path / "apus/bin/apus-local-cluster", "down", cwd=tmp_path)
         shutil.rmtree(tmp_path / "apus")

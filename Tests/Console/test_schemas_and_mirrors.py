@@ -5,7 +5,7 @@ import json
 import pytest
 from playwright.sync_api import expect
 
-from console_steps import confirm, fill, press, rows
+from console_steps import confirm, fill, press, preview, rows
 from Harness.cluster import STEADY, Cluster
 from Harness.mirror import Mirror
 from Harness.ports import free_ports
@@ -53,6 +53,23 @@ def test_any_two_versions_are_compared(site, register, open_page):
     expect(page.get_by_label("Compare with")).to_be_focused()
     rows(page, "1 reference").get_by_role("link", name=shared).click()
     expect(page.get_by_role("region", name="Schema of version 1")).to_contain_text("street")
+
+
+def test_a_schema_is_registered_after_its_check(site, open_page):
+    page = open_page(site.console, "#/schemas")
+    expect(preview(page, "Register a schema…", subject="n-value", schema='"int"')).to_contain_text("Creates the subject n-value")
+    assert site.apus("schema", "list", "--schema-registry", site.registry).stdout == ""
+    confirm(page, "Register a schema")
+    page.get_by_role("link", name="n-value").click()
+    expect(preview(page, "Register a new version…", references="")).to_contain_text("already has this schema")
+    dialog = page.locator("dialog")
+    press(dialog, "Back")
+    for schema, verdict in {'"string"': "TYPE_MISMATCH", '"long"': "is BACKWARD compatible"}.items():
+        fill(dialog, schema=schema)
+        press(dialog, "Preview")
+        expect(dialog).to_contain_text(verdict)
+    confirm(page, "Register a new version")
+    expect(page.get_by_role("region", name="Schema of version 2")).to_contain_text("long")
 
 
 def test_records_show_their_schema_or_why_they_stay_raw(site, register, open_page):

@@ -2,12 +2,13 @@
 
 import json
 import random
-import re
+from pathlib import Path
 
 import jsonschema
 import pytest
 
 import json_schema_cases as cases
+import pattern_cases
 
 
 def assert_accepts(codec, schema, values, references=()):
@@ -33,20 +34,32 @@ def test_validation_agrees_with_jsonschema(codec, seed):
     assert_accepts(codec, {"not": {"$ref": "case.json"}}, invalid, [("case.json", json.dumps(schema))])
 
 
-def test_patterns_agree_with_re(codec):
-    rng = random.Random(1)
-    patterns = [cases.pattern(rng) for _ in range(200)]
-    schema = {"items": [{"properties": {"hit": {"pattern": pattern}, "miss": {"not": {"pattern": pattern}}}} for pattern in patterns]}
-    texts = [cases.text(rng) for _ in range(50)]
-    assert_accepts(codec, schema, [[{"hit" if re.search(pattern, text) else "miss": text} for pattern in patterns] for text in texts])
+@pytest.mark.parametrize("engine", ["node", "python"])
+@pytest.mark.parametrize("seed", range(4))
+def test_patterns_agree_with(codec, engine, seed):
+    verdicts = pattern_cases.verdicts(random.Random(seed), engine, 250)
+    properties, values = {}, []
+    for number, (pattern, occurs) in enumerate(verdicts):
+        properties |= {f"True{number}": {"pattern": pattern}, f"False{number}": {"not": {"pattern": pattern}}}
+        values += [{f"{found}{number}": text} for text, found in occurs.items()]
+    assert_accepts(codec, {"properties": properties}, values)
 
 
-def test_a_negated_class_may_contain_a_negated_escape(codec):
-    schema = {"type": "string", "pattern": r"^[^\W\d]\w*$"}
-    assert_accepts(codec, schema, ["a", "_id9"])
-    for value in "9a", "-a", "é", "":
+@pytest.mark.parametrize("name, valid, invalid", [("negated-class", ["name_1", "_"], ["1st", "-a", "é", ""]), ("lookahead", ["a"], [" "])])
+def test_the_samples(codec, name, valid, invalid):
+    schema = json.loads((Path(__file__).parent / f"Samples/{name}.schema.json").read_text())
+    assert_accepts(codec, schema, valid)
+    for value in invalid:
         with pytest.raises(codec.Rejected, match=r"\$: pattern"):
             assert_accepts(codec, schema, [value])
+
+
+def test_registration_says_what_cannot_be_enforced(codec):
+    schema = json.dumps({"pattern": r"(a)\1"})
+    assert "backreferences" in codec.post("/subjects/twice/versions", "JSON", schema)["warnings"][0]
+    for command in "check", "register":
+        done = codec.cluster.apus("schema", command, "twice", "-", "--type=json", "--schema-registry", codec.cluster.registry, input=schema)
+        assert "Warning" in done.stderr and "backreferences" in done.stderr
 
 
 def test_an_error_names_the_field_and_the_keyword(codec):

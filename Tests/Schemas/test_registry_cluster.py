@@ -15,7 +15,7 @@ from Harness.cluster import STEADY, Cluster
 from Harness.mirror import Mirror
 from Harness.raw import Connection, header, string
 from Harness.registry import with_registry
-from Harness.secure_cluster import SecureCluster, password_of
+from Harness.secure_cluster import USERS, SecureCluster, jaas, password_of
 from Harness.waiting import wait_until
 from serializers import FORMATS, serde
 
@@ -157,7 +157,52 @@ def test_a_deleted_topic_is_restored_from_a_running_broker(site):
     register(site.registry, "b", "B")
     site.apus("topic", "alter", "_schemas", "--partitions", 2)
     site.end()
-    assert names(site.start().registry) == {1: "A", 2: "B"}
+    assert names(site.start().registry) == {1: "A", 100_002: "B"}, "the backup may have lacked the last IDs"
+
+
+def doctor(cluster):
+    return " ".join(cluster.apus("cluster", "doctor", check=False).stdout.split())
+
+
+def test_a_lost_topic_never_restarts_the_ids(site):
+    used = [register(site.registry, name, name).json()["id"] for name in "AB"]
+    for name in "CD":
+        site.apus("topic", "delete", "_schemas", "--yes")
+        site.end()
+        site.start()
+        wait_until(lambda: "_schemas has lost schemas" in doctor(site), "the loss is reported", 60)
+        used.append(register(site.registry, name, name).json()["id"])
+    assert used == [1, 2, 100_002, 200_003]
+
+
+def test_doctor_names_a_skipped_record_until_it_is_replaced(site):
+    register(site.registry, "a")
+    key = {"keytype": "SCHEMA", "subject": "b", "version": 1, "magic": 1}
+    site.apus("produce", "_schemas", "--json", input=json.dumps({"key": key, "payload": {"id": 1, "schema": '"int"'}}))
+    wait_until(lambda: "skips offset 1 of _schemas: version 1 of subject 'b' has ID 1" in doctor(site), "it is reported", 60)
+    site.apus("produce", "_schemas", "--json", input=json.dumps({"key": key, "payload": {"id": 2, "schema": '"int"'}}))
+    wait_until(lambda: "skips" not in doctor(site), "the report ends", 60)
+    assert get(site.registry, "/subjects") == ["a", "b"]
+
+
+def test_a_broker_needs_only_cluster_action(tmp_path):
+    login = {f"listener.name.{name}.plain.sasl.jaas.config": jaas("PLAIN", "bob", users=USERS) for name in ("client", "controller")}
+    cluster = with_registry(SecureCluster(tmp_path, 2, STEADY, {2: login}, protocol="SASL_PLAINTEXT"))
+    for node in cluster.nodes.values():
+        node.settings["controller.quorum.voters"] = cluster.voters.split(",")[0]
+    broker = cluster.nodes.pop(2)
+    broker.settings |= {"process.roles": "broker", "listeners": broker.settings["listeners"].split(",")[0]}
+    del cluster.nodes[1].settings["schema.registry.listener"]
+    with cluster:
+        cluster.apus("acl", "add", "--allow-principal", "User:bob", "--operation", "cluster-action", "--cluster")
+        cluster.nodes[2] = broker
+        cluster.start(2)
+        assert register(broker.registry, "a", auth=("admin", password_of("admin"))).json()["id"] == 1
+        assert "cannot note" not in cluster.log_text()
+        for user, name in ("alice", "apus-schema-registry"), ("bob", "other"):
+            errors, producer = [], Producer(cluster.librdkafka(user) | {"client.id": name})
+            producer.produce("_schemas", key="k", on_delivery=lambda error, _, errors=errors: errors.append(error.name()))
+            assert producer.flush(60) == 0 and errors == ["TOPIC_AUTHORIZATION_FAILED"]
 
 
 def test_an_emptied_topic_does_not_restart_the_ids(site):

@@ -83,6 +83,8 @@ def test_listings(api):
     assert api("GET /schemas/ids/1?fetchMaxId=true")["maxId"] == 4
     api.expect(
         ("GET /", {}),
+        ("GET /subjects?limit=0", ["a", "b"]),
+        ("GET /schemas/ids/1/schema?format=other", json.loads(record("a"))),
         ("GET /subjects/?offset=1&limit=5", ["b"]),
         ("GET /subjects?subjectPrefix=:*:&deleted=true", ["a", "b", "c"]),
         ("GET /subjects/a/versions/-1/schema", json.loads(record("b"))),
@@ -120,13 +122,13 @@ def test_errors(api):
 def test_unsupported_features_are_rejected(api):
     api.register("s", record())
     assert {
-        api("PUT /config/t", alias="s"),
-        api("PUT /config", defaultMetadata={"properties": {"a": "b"}}),
+        api("PUT /config", compatibilty="NONE"),
+        api("PUT /config", compatibilityPolicy="LOGICAL"),
         api("POST /associations", resourceName="orders"),
         api("POST /subjects/s/versions/1/tags", newVersion=2),
         api("GET /schemas/ids/1?findTags=PII"),
         api("GET /schemas/ids/1?format=logical"),
-        api("GET /contexts/.c/subjects"),
+        api("GET /schemas?aliases=true"),
         api.register("s", record(), propagateSchemaTags=True),
         api.register("s", record(), metadata={"properties": {"a": "b"}, "sensitive": ["a"]}),
     } == {"error 42205"}
@@ -299,6 +301,73 @@ def test_contexts(api, client):
         (f"GET /schemas/guids/{api('GET /schemas/ids/1')['guid']}/ids", [{"context": ".", "id": 1}, {"context": ".test", "id": 2}]),
         ("DELETE /contexts/.test", "error 42211"),
     )
+
+
+def test_a_context_in_the_url(api):
+    api.register("s", record())
+    inner = Api(api.url + "/contexts/test")
+    assert SchemaRegistryClient({"url": inner.url}).register_schema("Part", Schema(record(name="Part"))) == 2
+    assert inner.register("s", record(part="Part"), references=[reference("Part")]) == 3
+    assert inner("GET /schemas/ids/3?referenceFormat=qualified")["references"][0]["subject"] == ":.test:Part"
+    for scope in "", "/s":
+        inner(f"PUT /mode{scope}", mode="READONLY")
+    inner.expect(("GET /subjects", [":.test:Part", ":.test:s"]), ("GET /schemas/ids/1", "error 40403"), ("DELETE /subjects/s", "error 42205"))
+    api.expect(("GET /contexts/./subjects", ["s"]), ("GET /mode", {"mode": "READWRITE"}), ("GET /contexts/:.test:/subjects/s/versions", [1]))
+    inner.expect(("DELETE /mode?recursive=true", {"mode": "READONLY"}), ("DELETE /subjects/s", [1]))
+
+
+def test_an_alias(api):
+    api.register("s", record())
+    api("PUT /config/t", alias="s")
+    assert api.register("t", record("a")) == 2 and api("GET /subjects/t/versions/2")["subject"] == "s"
+    api.expect(("DELETE /subjects/t", "error 40401"), ("GET /subjects", ["s"]))
+
+
+def test_default_and_override_contracts(api):
+    def rules(**expressions):
+        return {"domainRules": [{"name": name, "type": "CEL", "expr": text} for name, text in expressions.items()]}
+
+    api.register("s", record())
+    api("PUT /config", defaultMetadata={"properties": {"a": "0", "b": "0"}}, overrideRuleSet=rules(x="2"), validateRules="true")
+    assert [api.register("s", record()) for _ in range(2)] == [2, 2]
+    stored = api("POST /subjects/s/versions", schema=record(), metadata={"properties": {"b": "1"}}, ruleSet=rules(x="1", y="1"))
+    assert (stored["metadata"], stored["ruleSet"]) == ({"properties": {"a": "0", "b": "1"}}, rules(y="1", x="2"))
+    assert [each["id"] for each in api("GET /schemas?ruleType=CEL")] == [2, 3]
+
+
+def test_the_lenient_policy(api):
+    def register(**types):
+        return api.register("s", json.dumps({"properties": {name: {"type": kind} for name, kind in types.items()}}), schemaType="JSON")
+
+    assert [register(a="string"), register(a="string", b="string")] == [1, "error 40901"]
+    api("PUT /config", compatibilityPolicy="lenient")
+    assert [register(a="string", b="string"), register(a="number")] == [2, "error 40901"]
+
+
+def test_an_old_java_client_gets_only_the_members_that_it_knows(api):
+    java = {"User-Agent": "Java/11.0.2", "Content-Type": "application/vnd.schemaregistry.v1+json"}
+    version = {"subject", "version", "id", "schemaType", "schema"}
+    known = {"POST /subjects/s/versions": {"id"}, "POST /subjects/s": version, "GET /subjects/s/versions/1": version}
+    for line, members in (known | {"GET /schemas/ids/1": {"schemaType", "schema"}}).items():
+        method, path = line.split()
+        old, new = (
+            requests.request(method, api.url + path, json={"schema": record()}, headers=java | more, timeout=30).json()
+            for more in ({}, {"Confluent-Accept-Unknown-Properties": "true"})
+        )
+        assert old.keys() == members and new.keys() >= {"guid", "subject", "version"}
+
+
+def test_the_metadata_names_the_cluster(api, site):
+    cluster = requests.get(site.console + "/healthz", timeout=30).json()["cluster"]
+    assert api("GET /v1/metadata/id")["scope"]["clusters"]["kafka-cluster"] == cluster
+
+
+def test_a_browser_needs_a_known_host(api):
+    def status(headers):
+        return requests.get(api.url + "/subjects", headers={"Host": "registry.example.com"} | headers, timeout=30).status_code
+
+    assert status({"User-Agent": "Mozilla/5.0"}) == status({"Accept-Language": "*"}) == 421
+    assert status({}) == status({"Accept-Language": "*", "Sec-Fetch-Mode": "cors"}) == status({"Accept-Language": "en", "Host": "a"}) == 200
 
 
 def test_concurrent_registrations(api):

@@ -64,10 +64,59 @@ def test_commands_and_serializers_read_each_other(site, run, schema_format):
         producer.produce("t", value, headers=headers)
     assert producer.flush(30) == 0
     run("produce t --json", run(ALL + " --json").stdout)
-    copy = json.loads(run(ALL + " --json --no-schema").stdout.splitlines()[3])
-    assert each.read("t", base64.b64decode(copy.get("payloadBase64", "")) or copy["payload"].encode()) == each.order(2)
-    assert run(ALL + " --field id=2 --grep customer --format %o,").stdout == "1,3,"
-    assert run("consume t --share --group g --from-beginning --count 4").stdout == run(ALL).stdout
+    run("produce t --json --schema-version 1", run(ALL + " --json").stdout.splitlines()[1])
+    stored = [json.loads(line) | {"offset": 0} for line in run(ALL + " --json --no-schema").stdout.splitlines()]
+    assert stored[2:4] == stored[:2]
+    assert each.read("t", base64.b64decode(stored[4].get("payloadBase64", "")) or stored[4]["payload"].encode()) == each.order(2)
+    assert run(ALL + " --field id=2 --grep customer --format %o,").stdout == "1,3,4,"
+    assert run("consume t --share --group g --from-beginning --count 5").stdout == run(ALL).stdout
+
+
+def test_a_copy_keeps_its_bytes_unless_it_was_edited(site, run):
+    run("schema register t-value -", 'syntax = "proto3"; message M { int32 n = 1; }')
+    # With a field that the schema lacks.
+    run("produce t --no-schema", value := "\0\0\0\0\1\0\x08\1\x18\7")
+    run("schema register t-value -", 'syntax = "proto3"; message M { int32 n = 1; bool b = 2; }')
+    line = json.dumps(json.loads(run(ALL + " --json").stdout), indent=1)
+    edited = line.replace('"n": 1', '"n": 2')
+    run("produce t --json", line + "\n" + edited)
+    site.apus("produce", "t", "--json", input=line)
+    assert "was edited" in site.apus("produce", "t", "--json", input=edited, check=False).stderr
+    assert run(ALL + " --no-schema").stdout.split("\n") == [value, value, "\0\0\0\0\2\0\x08\2", value, ""]
+    run("topic create u --partitions 1")
+    run(f"produce u --json --schema-registry {site.registry}", line)
+    assert run("consume u --from-beginning --exit-at-end --no-schema").stdout == value + "\n"
+
+
+def test_a_copy_from_another_registry_is_encoded_again(run):
+    run("schema register other - --type avro", '"long"')
+    run("schema register t-value -", order())
+    run("produce t --json", json.dumps({"payload": {"id": 1}, "payloadSchemaId": 1, "payloadEncoded": "AAAAAAEC"}))
+    assert run(ALL + " --no-schema").stdout == "\0\0\0\0\2\2\n"
+
+
+def test_a_shown_schema_can_be_registered_again(run):
+    text = "👩\u200d💻\u2028\u202e\U000e0067\x9b"
+    schemas = {"avro": order({"name": "a", "type": "int", "doc": text}), "protobuf": f'option go_package = "{text}"; message M {{}}'}
+    for kind, schema in schemas.items():
+        first, shown = run(f"schema register {kind} - --type {kind}", schema).stdout, run(f"schema show {kind}").stdout
+        assert "\u202e" not in shown and run(f"schema register {kind} - --type {kind}", shown).stdout == first
+
+
+def test_broken_json_is_no_string_of_a_union(run):
+    run("schema register t-value - --type avro", f'["string", {order()}]')
+    for line in ' {"id": 1', '\t{"id": "x"}', '\u00a0{"id": 1}', " [1":
+        run("produce t", line, 1)
+    run("produce t", ' a\n {"id": 1}')
+    assert run(ALL).stdout == '" a"\n{"id":1}\n'
+
+
+def test_timestamps_as_databases_print_them(run):
+    run("schema register t-value - --type avro", '{"type": "long", "logicalType": "timestamp-millis"}')
+    times = [" 10:20:30Z", "T10:20:30+0000", " 11:20:30+01", " 04:50:30.000 -0530", " 10:20:30 UTC"]
+    run("produce t", "\n".join(f"2024-03-04{time}" for time in times))
+    assert run(ALL).stdout == '"2024-03-04T10:20:30.000Z"\n' * len(times)
+    run("produce t", "2024-03-04 10:20:30", 1)
 
 
 def test_keys_and_records_that_do_not_fit(site, run):

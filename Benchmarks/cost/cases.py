@@ -47,6 +47,15 @@ CASES = {
         },
         {"ratio": 1.2},
     ),
+    "sessionless": Case(
+        records.sessionless,
+        {
+            "ratio": f"CPU per record with {records.IDLE_PARTITIONS:,} idle partitions in a librdkafka consumer, against none",
+            "alone_ms": "CPU ms per record, none",
+            "idle_ms": "CPU ms per record, with idle partitions",
+        },
+        {"ratio": 5},
+    ),
     "scrape": Case(partial(scrapes.scrapes, 1), SCRAPE_ROWS, {"ratio": 2}),
     "scrape-cluster": Case(partial(scrapes.scrapes, 3), SCRAPE_ROWS, {"ratio": 2}),
     "checkpoint": Case(

@@ -1,8 +1,10 @@
 """What a single record costs: beside idle partitions, and against a minimal C program."""
 
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from functools import partial
+
+from confluent_kafka import Consumer, Producer, TopicPartition
 
 from Benchmarks.cost.clients import LIVE_TOPIC, LiveClients, create_partitions, create_topic, write_to_each
 from Benchmarks.cost.meters import CallCounters, counts_of, cpu_ms_of
@@ -52,6 +54,35 @@ def sessions(trial: Trial) -> Figures:
             clients.exchange(WARM_RECORDS)
             figures[f"{name}_allocations"] = (counters.read()["allocations"] - before) / WARM_RECORDS
     return figures | {"ratio": figures["idle_ms"] / figures["alone_ms"]}
+
+
+def librdkafka_ms(trial: Trial, idle_count: int) -> float:
+    with trial.cluster(1, {"log.flush.offset.checkpoint.interval.ms": 3_600_000}) as cluster:
+        cluster.start()
+        offsets = create_partitions(cluster, idle_count) | {(LIVE_TOPIC, 0): -1}
+        create_topic(cluster, LIVE_TOPIC, 1)
+        write_to_each(cluster, offsets)
+        producer, count = Producer({"bootstrap.servers": cluster.bootstrap}), max(50, int(50 * trial.seconds))
+        with closing(Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "g", "enable.auto.commit": False})) as consumer:
+            consumer.assign([TopicPartition(*key, offset) for key, offset in offsets.items()])
+            if len(consumer.consume(len(offsets), processes.PATIENCE)) != len(offsets):
+                raise processes.Failed("the consumer has not read every partition")
+
+            def exchange(count: int) -> None:
+                for _ in range(count):
+                    # Lets the fetch reach the broker and wait there.
+                    time.sleep(0.01)
+                    producer.produce(LIVE_TOPIC, bytes(1024))
+                    if producer.flush(processes.PATIENCE) or not consumer.poll(processes.PATIENCE):
+                        raise processes.Failed("a record has not arrived")
+
+            exchange(WARM_RECORDS)
+            return cpu_ms_of(partial(exchange, count), pids_of(cluster)) / count
+
+
+def sessionless(trial: Trial) -> Figures:
+    alone, idle = librdkafka_ms(trial, 0), librdkafka_ms(trial, IDLE_PARTITIONS)
+    return {"ratio": idle / alone, "alone_ms": alone, "idle_ms": idle}
 
 
 def start_model(trial: Trial, stack: ExitStack, counters: CallCounters) -> tuple[LiveClients, list[int]]:

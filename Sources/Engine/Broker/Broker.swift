@@ -257,6 +257,7 @@ public final class Broker: RequestHandler {
     }
     self.node.quotas.disconnected(client.connectionID)
     for fetch in self.shared.connectionWaits.take(connectionID: client.connectionID) { fetch.abandon() }
+    self.shared.connectionWaits.implicitSessions.end(connectionID: client.connectionID)
   }
 
   // MARK: - Authentication

@@ -85,17 +85,23 @@ import Wire
     #expect(try node.ask(self.next(id, 2), version: 12).errorCode == .fetchSessionIdNotFound)
   }
 
-  @Test func fetchesWithoutASessionDoNotAccumulateWatchers() throws {
-    let node = try self.makeNode()
-    for round in Int64(0)..<30 {
-      let waiting = node.send(self.all(sessionEpoch: -1, maxWaitMs: 500, firstOffset: round), version: 12)
-      #expect(self.watchers(node).live == 20)
-      _ = try node.produce("t", ["x"])
-      #expect(try waiting.response()?.responses[0].partitions.count == 20)
+  /// From 16 partitions on, an implicit session watches the idle ones until its connection ends.
+  @Test(arguments: [15, 20]) func fetchesWithoutASessionDoNotAccumulateWatchers(count: Int) throws {
+    let (node, kept) = (try self.makeNode(), count < 16 ? 0 : count - 1)
+    func request(maxWaitMs: Int32, firstOffset: Int64) -> FetchRequest {
+      var request = self.all(sessionEpoch: -1, maxWaitMs: maxWaitMs, firstOffset: firstOffset)
+      request.topics[0].partitions.removeLast(20 - count)
+      return request
     }
-    #expect(self.watchers(node).live == 0 && self.watchers(node).stored <= 2 * 20)
     let client = node.connect()
-    node.send(self.all(sessionEpoch: -1, maxWaitMs: .max, firstOffset: 30), version: 12, from: client)
+    for round in Int64(0)..<30 {
+      let waiting = node.send(request(maxWaitMs: 500, firstOffset: round), version: 12, from: client)
+      #expect(self.watchers(node).live == count)
+      _ = try node.produce("t", ["x"])
+      #expect(try waiting.response()?.responses[0].partitions.count == count)
+    }
+    #expect(self.watchers(node).live == kept && self.watchers(node).stored <= 2 * count)
+    node.send(request(maxWaitMs: .max, firstOffset: 30), version: 12, from: client)
     node.broker.disconnected(client.context)
     #expect(self.watchers(node).live == 0)
   }

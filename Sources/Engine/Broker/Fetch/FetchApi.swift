@@ -39,16 +39,26 @@ final class FetchApi: Sendable {
     }
     let usesTopicIDs = context.version >= 13
     let (consumer, forgotten) = (self.consumer(request, context), Self.forgotten(of: request, usesTopicIDs: usesTopicIDs))
-    let (plan, sessionWatch) = self.fetchSessions.plan(
-      sessionID: request.sessionId, epoch: request.sessionEpoch, interests: Self.interests(of: request, usesTopicIDs: usesTopicIDs),
-      forgotten: forgotten, usesTopicIDs: usesTopicIDs, consumer: consumer, access: FetchTargets.access(of: context),
-      now: self.node.environment.now())
+    // librdkafka and aiokafka never use a session.
+    let isSessionless = request.sessionId == 0 && request.sessionEpoch == -1
+    var (plan, sessionWatch): (FetchPlan, FetchWatch?) = (.sessionless([]), nil)
+    if !isSessionless {
+      (plan, sessionWatch) = self.fetchSessions.plan(
+        sessionID: request.sessionId, epoch: request.sessionEpoch, interests: Self.interests(of: request, usesTopicIDs: usesTopicIDs),
+        forgotten: forgotten, usesTopicIDs: usesTopicIDs, consumer: consumer, access: FetchTargets.access(of: context),
+        now: self.node.environment.now())
+    }
     if let sessionWatch, !forgotten.isEmpty { self.stopWatching(forgotten, sessionWatch) }
     if case .refuse(let code) = plan {
       return context.respond(FetchResponse(errorCode: code))
     }
     guard let quotaBytes = self.node.quotas.fetchByteCountMax(context, now: self.node.environment.now()) else {
       return context.respond(FetchResponse(throttling: plan))
+    }
+    if isSessionless {
+      let session = self.connectionWaits.implicitSessions.begin(request, context, consumer)
+      plan = session.map { .implicit($0, $0.interests()) } ?? .sessionless(Self.interests(of: request, usesTopicIDs: usesTopicIDs))
+      sessionWatch = session?.watch
     }
     let maxBytes = max(0, min(Int(request.maxBytes), self.node.config.fetchBytesMax, quotaBytes))
     var limits = FetchLimits(
@@ -85,6 +95,7 @@ final class FetchApi: Sendable {
     if case .incremental(let sessionID, let epoch, _) = plan {
       interests = self.fetchSessions.interests(sessionID: sessionID, epoch: epoch, includesIdle: true) ?? []
     }
+    if case .implicit(let session, _) = plan { interests = session.interests(includesIdle: true) }
     var targets = self.finder.resolve(interests, context, isIncremental: isIncremental)
     if let last = targets.indices.last {
       (targets[last].partition, targets[last].isPrompt) = (.failure(.init(code: .notLeaderOrFollower)), true)

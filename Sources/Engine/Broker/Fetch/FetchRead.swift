@@ -109,7 +109,7 @@ extension ErrorCode {
 /// The reads of one fetch, in the order of its targets.
 struct FetchReads: Sendable {
   /// Up to so many bytes of records are read into the answer; more go out by `sendfile`. A `sendfile` answer is two or three writes where a
-  /// copy is one, which is worth it from some tens of kilobytes on (PERFORMANCE.md: 22 us against 17 us at 64 KiB with NIO, equal CPU
+  /// copy is one, which is worth it from some tens of kilobytes on (22 us against 17 us at 64 KiB with NIO, equal CPU
   /// there and less from there on); at 16 KiB the copy is two microseconds.
   static var copiedByteCountMax: Int { 16 << 10 }
 

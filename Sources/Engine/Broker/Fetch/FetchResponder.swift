@@ -54,9 +54,11 @@ final class FetchResponder: Sendable {
 
     var response = FetchResponse()
     var isIncluded: [Bool]?
+    var implicit: ImplicitSession?
     switch plan {
     case .refuse(let code): return context.respond(FetchResponse(errorCode: code))
     case .sessionless: break
+    case .implicit(let session, _): implicit = session
     case .full:
       let answered = zip(targets, reads.reads).map { ($0.interest, $1.outcome) }
       response.sessionId = self.fetchSessions.create(answered, usesTopicIDs: context.version >= 13, now: self.node.environment.now())
@@ -70,7 +72,7 @@ final class FetchResponder: Sendable {
 
     self.respond(
       context, response, targets, reads.reads, isReadCommitted: limits.consumer.isReadCommitted, toReplica: false,
-      crossesRacks: limits.consumer.isInOtherRack
+      crossesRacks: limits.consumer.isInOtherRack, implicit: implicit
     ) {
       isIncluded?[$0] ?? true
     }
@@ -79,7 +81,7 @@ final class FetchResponder: Sendable {
   /// Sends what was read.
   func respond(
     _ context: RequestContext, _ base: FetchResponse, _ targets: [FetchTarget], _ reads: [FetchRead],
-    isReadCommitted: Bool, toReplica: Bool, crossesRacks: Bool, where isIncluded: (Int) -> Bool
+    isReadCommitted: Bool, toReplica: Bool, crossesRacks: Bool, implicit: ImplicitSession? = nil, where isIncluded: (Int) -> Bool
   ) {
     var response = base
     var bufferByteCount = 0
@@ -110,6 +112,7 @@ final class FetchResponder: Sendable {
         response.responses.append(FetchResponse.FetchableTopicResponse(topic: name, topicId: id, partitions: [data]))
       }
     }
+    if let implicit { bufferByteCount += Self.partitionHeaderByteCount * implicit.complete(&response, reads) }
     context.respond(response, slices: slices, recordByteCount: bufferByteCount)
   }
 

@@ -132,11 +132,13 @@ public enum FetchPlan: Sendable {
   case full([FetchInterest])
   /// Only the session's active partitions are read, and only those with news are answered.
   case incremental(sessionID: Int32, epoch: Int32, [FetchInterest])
+  /// Only the active partitions are read, and all are answered.
+  case implicit(ImplicitSession, [FetchInterest])
 
   public var interests: [FetchInterest] {
     switch self {
     case .refuse: []
-    case .sessionless(let interests), .full(let interests), .incremental(_, _, let interests): interests
+    case .sessionless(let interests), .full(let interests), .incremental(_, _, let interests), .implicit(_, let interests): interests
     }
   }
 }

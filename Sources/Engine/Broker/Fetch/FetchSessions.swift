@@ -47,11 +47,8 @@ final class FetchSessions: Sendable {
   /// Returns the session's watch with an incremental plan.
   func plan(
     sessionID: Int32, epoch: Int32, interests: [FetchInterest], forgotten: [FetchPartitionKey], usesTopicIDs: Bool,
-    consumer: FetchingConsumer, access: RequestAccess?, now: @autoclosure () -> Instant
+    consumer: FetchingConsumer, access: RequestAccess?, now: Instant
   ) -> (FetchPlan, FetchWatch?) {
-    // librdkafka and aiokafka never use a session.
-    if sessionID == 0, epoch == -1 { return (.sessionless(interests), nil) }
-    let now: Instant = now()
     let (plan, watch, ended) = self.shard(of: sessionID).state.withLock { state -> (FetchPlan, FetchWatch?, [PendingFetch]) in
       let watched: Watched? = state.watched[sessionID]
       let isSame: Bool = watched?.consumer == consumer && RequestAccess.decideAlike(watched?.access, access)

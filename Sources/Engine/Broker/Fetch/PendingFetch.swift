@@ -69,12 +69,18 @@ final class PendingFetch: WaitingFetch {
 
   /// The partition in `slot` has changed, and is not watched any more.
   func wake(_ slot: Int) {
+    if case .implicit(let session, _) = self.plan, session.interest(in: slot) == nil {
+      return self.hasNewRecords.store(false, ordering: .relaxed)
+    }
     if self.limits.minBytes <= 1, self.hasNewRecords.load(ordering: .relaxed) { return self.finish() }
     if self.operation.isCompleted { return }
     let target: FetchTarget
     if case .incremental(let sessionID, let epoch, _) = self.plan {
       guard let found = self.sessions.interest(sessionID: sessionID, epoch: epoch, slot: slot) else { return self.finish() }
       guard let interest = found else { return }
+      target = self.finder.resolve([interest], self.context, isIncremental: true)[0]
+    } else if case .implicit(let session, _) = self.plan {
+      guard let interest = session.interest(in: slot) else { return }
       target = self.finder.resolve([interest], self.context, isIncremental: true)[0]
     } else {
       target = self.targets[slot]
@@ -109,6 +115,10 @@ final class PendingFetch: WaitingFetch {
       guard isConnected else { return self.context.skip() }
       // If the session has moved on, the responder says so.
       targets = self.finder.resolve(self.sessions.interests(sessionID: sessionID, epoch: epoch) ?? [], self.context, isIncremental: true)
+    } else if case .implicit(let session, _) = self.plan {
+      self.watch.detach(self)
+      guard isConnected else { return self.context.skip() }
+      targets = self.finder.resolve(session.interests(), self.context, isIncremental: true)
     } else {
       reads = self.state.withLock { exchange(&$0.reads, with: FetchReads()) }
       self.watch.end { reads.discard(at: $0) }

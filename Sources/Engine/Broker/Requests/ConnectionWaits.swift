@@ -29,11 +29,12 @@ final class ConnectionWaits: Sendable {
   }
   /// The fetches that wait for the disk instead of for records.
   let coldFetches = ColdFetchQuota()
+  let implicitSessions: ImplicitSessions
   private let connections: PerLoop<[UInt64: Waits]>
   /// Held while a fetch is checked against `nodePartitionsMax` and added.
   private let admittingLarge: Mutex<Void> = Mutex(())
 
-  init(loops: EventLoops = .single) { self.connections = PerLoop(loops) { [:] } }
+  init(loops: EventLoops = .single) { (self.connections, self.implicitSessions) = (PerLoop(loops) { [:] }, ImplicitSessions(loops: loops)) }
 
   /// Notes that `fetch` waits. False: it must not, for the connection has enough that wait.
   func add(_ fetch: any WaitingFetch, connectionID: UInt64) -> Bool {

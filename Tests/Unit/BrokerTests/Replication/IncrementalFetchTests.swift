@@ -78,6 +78,7 @@ private final class SessionComparison {
     self.cluster = try TestCluster(settings, seed: seed)
     try self.cluster.createTopic(partitions: 4, replicas: [1, 2])
     try self.cluster.createTopic("u", number: self.topicNumber, replicas: [1])
+    try self.cluster.createTopic("idle", number: 1_000, partitions: 16, replicas: [1])
     self.cluster.run(.milliseconds(100))
     self.base.isolationLevel = Int8(seed % 2)
     for (topic, index) in Self.partitions { self.seek(topic, index) }
@@ -184,10 +185,16 @@ private final class SessionComparison {
 
   // MARK: Requests
 
-  private func send(inSession: Bool, maxWaitMs: Int32 = 0, minBytes: Int32 = 1) -> Pending<FetchResponse> {
+  /// - Parameter isWide: adds enough partitions for an implicit session, in a changing order.
+  private func send(inSession: Bool, isWide: Bool = false, maxWaitMs: Int32 = 0, minBytes: Int32 = 1) -> Pending<FetchResponse> {
     var request = self.base
     (request.maxWaitMs, request.minBytes) = (maxWaitMs, minBytes)
     request.topics = self.followed.filter { $0.mustSend || !inSession }.map { .init(topic: $0.topic, partitions: [$0.request]) }
+    if isWide {
+      let turn = self.base.sessionEpoch
+      let idle = (0..<Int32(16)).map { FetchRequest.FetchPartition(partition: ($0 + turn) % 16, partitionMaxBytes: 1) }
+      request.topics.insert(.init(topic: "idle", partitions: idle), at: Int(turn) % (request.topics.count + 1))
+    }
     if inSession {
       request.forgottenTopicsData = exchange(&self.forgotten, with: [])
       for place in self.followed.indices { self.followed[place].mustSend = false }
@@ -200,7 +207,10 @@ private final class SessionComparison {
   private func entries(_ pending: Pending<FetchResponse>) throws -> [Entry] {
     let response = try #require(try pending.response())
     try #require(response.errorCode == .none)
-    return response.responses.flatMap { topic in topic.partitions.map { Entry(topic: topic.topic, data: $0) } }
+    let idle = response.responses.filter { $0.topic == "idle" }.flatMap { $0.partitions }
+    try #require(idle.isEmpty || idle.map { $0.partitionIndex } == (0..<Int32(16)).map { ($0 + self.base.sessionEpoch) % 16 })
+    return response.responses.filter { $0.topic != "idle" }.flatMap { topic in topic.partitions.map { Entry(topic: topic.topic, data: $0) }
+    }
   }
 
   /// What Kafka's session keeps of a full read.
@@ -216,7 +226,9 @@ private final class SessionComparison {
   }
 
   private func compareAtOnce() throws {
-    let expected = self.news(in: try self.entries(self.send(inSession: false)))
+    let all = try self.entries(self.send(inSession: false))
+    try self.check(try self.entries(self.send(inSession: false, isWide: true)), all, "the implicit session")
+    let expected = self.news(in: all)
     let pending = self.send(inSession: true)
     try self.check(try self.entries(pending), expected, "the session")
     try self.receive(pending)
@@ -226,6 +238,7 @@ private final class SessionComparison {
     let minBytes: Int32 = min(self.base.maxBytes, [1, 1, 150][self.pick(3)])
     let deadline = self.cluster.world.now + .seconds(1)
     let plain = self.send(inSession: false, maxWaitMs: 1_000, minBytes: minBytes)
+    let wide = self.send(inSession: false, isWide: true, maxWaitMs: 1_000, minBytes: minBytes)
     let session = self.send(inSession: true, maxWaitMs: 1_000, minBytes: minBytes)
     let didWait = !session.isAnswered
     for _ in 0..<self.pick(4) where !session.isAnswered { try self.changeCluster() }
@@ -233,13 +246,15 @@ private final class SessionComparison {
     let all = try self.entries(self.send(inSession: false))
     let isDue = all.contains { $0.data.errorCode != .none } || all.reduce(0) { $0 + $1.byteCount } >= minBytes
     let (plainWaits, sessionWaits) = (!plain.isAnswered, !session.isAnswered)
-    if isDue, plainWaits || sessionWaits { throw Difference(text: "a fetch still waits, but a full read has \(all)") }
+    let wideWaits = !wide.isAnswered
+    if isDue, plainWaits || sessionWaits || wideWaits { throw Difference(text: "a fetch still waits, but a full read has \(all)") }
     if didWait { self.seen.insert(sessionWaits ? "timed out" : "woken") }
-    if plainWaits || sessionWaits {
+    if plainWaits || sessionWaits || wideWaits {
       self.cluster.run(deadline - self.cluster.world.now + .milliseconds(5))
       // A follower that joins the ISR later would change the preferred replica.
       if try self.entries(self.send(inSession: false)) == all {
         if plainWaits { try self.check(try self.entries(plain), all, "the fetch without a session") }
+        if wideWaits { try self.check(try self.entries(wide), all, "the waiting implicit session") }
         if sessionWaits { try self.check(try self.entries(session), self.news(in: all), "the waiting session") }
       }
     }

@@ -56,6 +56,7 @@ def test_any_two_versions_are_compared(site, register, open_page):
 
 
 def test_a_schema_is_registered_after_its_check(site, open_page):
+    open_page.expects_refusals = True
     page = open_page(site.console, "#/schemas")
     expect(preview(page, "Register a schema…", subject="n-value", schema='"int"')).to_contain_text("Creates the subject n-value")
     assert site.apus("schema", "list", "--schema-registry", site.registry).stdout == ""

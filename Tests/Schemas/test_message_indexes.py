@@ -17,7 +17,6 @@ from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 LEDGER = (Path(__file__).parent / "Samples/map-before-messages.proto").read_text()
 MAP = "map<string, string> labels = 1;"
-LATEST = {"auto.register.schemas": False, "use.latest.version": True}
 
 
 def seeded(seed):
@@ -41,7 +40,7 @@ def seeded(seed):
         kinds = ["message", "extend", *(["message", "map", "map", "group", "oneof"] if depth else [])]
         return " ".join(declaration(rng.choice(kinds), depth) for _ in range([2, rng.randint(2, 5), rng.randint(0, 2), 0][depth]))
 
-    return f'syntax = "proto2"; package p{seed}; {body(0)} message Base {{ optional int64 cents = 1; extensions 2 to max; }}'
+    return f'syntax = "proto2"; package p{seed}; message Base {{ optional int64 cents = 1; extensions 2 to max; }} {body(0)}'
 
 
 TEXTS = {f"seed{seed}": seeded(seed) for seed in range(20)} | {
@@ -65,14 +64,15 @@ def indexes(messages, path=(), prefix=""):
             yield from indexes(message.nested_type, (*path, index), f"{prefix}{message.name}.")
 
 
-def write(codec, name, file, settings):
+def write(codec, name, file, settings, uses_id_of_text=False):
     """Registers the text, and then writes each message. Returns their names, and what `apus consume` makes of the records."""
     topic, pool, client = f"n{next(codec.names)}", descriptor_pool.DescriptorPool(), SchemaRegistryClient({"url": codec.cluster.registry})
-    codec.post(f"/subjects/{topic}-value/versions", "PROTOBUF", TEXTS[name])
+    prefix = codec.post(f"/subjects/{topic}-value/versions", "PROTOBUF", TEXTS[name])["id"].to_bytes(5) * uses_id_of_text
     pool.Add(file)
     types = [pool.FindMessageTypeByName(f"{file.package}.{each}".lstrip(".")) for each, _ in indexes(file.message_type)]
     classes = [message_factory.GetMessageClass(each) for each in types if "cents" in each.fields_by_name]
-    values = [ProtobufSerializer(each, client, settings)(each(cents=5), SerializationContext(topic, MessageField.VALUE)) for each in classes]
+    context = SerializationContext(topic, MessageField.VALUE)
+    values = [prefix + ProtobufSerializer(each, client, settings)(each(cents=5), context)[len(prefix) :] for each in classes]
     lines = [json.dumps({"payloadBase64": base64.b64encode(value).decode()}) for value in values]
     codec.cluster.apus("produce", "t", "--json", input="\n".join(lines))
     records = [json.loads(line) for line in codec.new_records("--schema-registry", codec.cluster.registry)]
@@ -87,8 +87,7 @@ def test_a_record_is_decoded_as_its_message_or_stays_raw(codec, tmp_path, name):
         assert [record.get("payloadMessage") for record in records] == names
         served = codec.http.get(f"{codec.cluster.registry}/schemas/ids/{records[0]['payloadSchemaId']}/schema?format=serialized")
         assert [*indexes(type(file).FromString(base64.b64decode(served.text)).message_type)] == [*indexes(file.message_type)]
-    # These records have the ID of the text, and protoc's indexes.
-    names, records = write(codec, name, file, LATEST)
+    names, records = write(codec, name, file, {}, uses_id_of_text=True)
     for message, record in itertools.zip_longest(names, records):
         assert record.get("payloadMessage") == message or message in record["payloadError"] and name not in ("last", "unlike", "single")
 

@@ -161,7 +161,7 @@ def test_a_deleted_topic_is_restored_from_a_running_broker(site):
 
 
 def doctor(cluster):
-    return " ".join(cluster.apus("cluster", "doctor", check=False).stdout.split())
+    return " ".join(cluster.apus("doctor", check=False).stdout.split())
 
 
 def test_a_lost_topic_never_restarts_the_ids(site):
@@ -170,7 +170,9 @@ def test_a_lost_topic_never_restarts_the_ids(site):
         site.apus("topic", "delete", "_schemas", "--yes")
         site.end()
         site.start()
-        wait_until(lambda: "_schemas has lost schemas" in doctor(site), "the loss is reported", 60)
+        wait_until(lambda: "_schemas has lost all" in doctor(site), "the loss is reported", 60)
+        assert "Restore it, or give them up" in register(site.registry, name, name).text
+        site.apus("schema", "config", "--mode", "READWRITE", "--schema-registry", site.registry)
         used.append(register(site.registry, name, name).json()["id"])
     assert used == [1, 2, 100_002, 200_003]
 
@@ -183,6 +185,20 @@ def test_doctor_names_a_skipped_record_until_it_is_replaced(site):
     site.apus("produce", "_schemas", "--json", input=json.dumps({"key": key, "payload": {"id": 2, "schema": '"int"'}}))
     wait_until(lambda: "skips" not in doctor(site), "the report ends", 60)
     assert get(site.registry, "/subjects") == ["a", "b"]
+    site.apus("produce", "_schemas", "--json", input=json.dumps({"key": key, "payload": {"id": 3, "schema": '"long"'}}))
+    wait_until(lambda: "ID 2 was overwritten" in doctor(site), "that is reported too", 60)
+
+
+def test_retention_deletes_no_schema(tmp_path):
+    settings = {"log.retention.check.interval.ms": 100, "log.initial.task.delay.ms": 0, "log.retention.ms": 1}
+    with with_registry(Cluster(tmp_path, 1, STEADY | settings)) as site:
+        register(site.registry, "a")
+        site.apus("topic", "alter", "_schemas", "--config", "cleanup.policy=delete")
+        site.apus("topic", "create", "t")
+        site.apus("produce", "t", input="a")
+        wait_until(lambda: not site.apus("consume", "t", "--from-beginning", "--exit-at-end").stdout, "retention has run", 60)
+        site.end()
+        assert names(site.start().registry) == {1: "A"}
 
 
 def test_a_broker_needs_only_cluster_action(tmp_path):

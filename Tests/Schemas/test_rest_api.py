@@ -311,8 +311,9 @@ def test_a_context_in_the_url(api):
     assert inner("GET /schemas/ids/3?referenceFormat=qualified")["references"][0]["subject"] == ":.test:Part"
     for scope in "", "/s":
         inner(f"PUT /mode{scope}", mode="READONLY")
-    inner.expect(("GET /subjects", [":.test:Part", ":.test:s"]), ("GET /schemas/ids/1", "error 40403"), ("DELETE /subjects/s", "error 42205"))
-    api.expect(("GET /contexts/./subjects", ["s"]), ("GET /mode", {"mode": "READWRITE"}), ("GET /contexts/:.test:/subjects/s/versions", [1]))
+    inner.expect(("GET /subjects", [":.test:Part", ":.test:s"]), ("GET /schemas/ids/1", "error 40403"))
+    assert inner("DELETE /subjects/s") == "error 42205" and api("GET /mode") == {"mode": "READWRITE"}
+    api.expect(("GET /contexts/:.:/subjects", ["s"]), ("GET /contexts/:.test:/subjects/s/versions", [1]))
     inner.expect(("DELETE /mode?recursive=true", {"mode": "READONLY"}), ("DELETE /subjects/s", [1]))
 
 

@@ -92,6 +92,8 @@ def test_a_copy_from_another_registry_is_encoded_again(run):
     run("schema register other - --type avro", '"long"')
     run("schema register t-value -", order())
     run("produce t --json", json.dumps({"payload": {"id": 1}, "payloadSchemaId": 1, "payloadEncoded": "AAAAAAEC"}))
+    undecoded = json.dumps({"payloadBase64": "AAAAAAEC", "payloadError": "the registry is down"})
+    assert "may be another schema's" in run("produce t --json", undecoded, 1).stderr
     assert run(ALL + " --no-schema").stdout == "\0\0\0\0\2\2\n"
 
 

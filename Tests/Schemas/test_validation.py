@@ -46,7 +46,8 @@ def test_only_the_subjects_ids_pass(site, codec):
         error = send(producer, value, headers=headers, key="bad")
         assert error.code() == KafkaError.INVALID_RECORD
     lines = "\0\0\0\0\1\n\0\0\0\0\2\n\0\0\0\0\1\n"
-    assert "record 1: The value has the schema ID 2, but needs one of subject t-value" in site.apus("produce", "t", input=lines, check=False).stderr
+    error = site.apus("produce", "t", input=lines, check=False).stderr
+    assert "line 2" in error and "The value has the schema ID 2, but needs one of subject t-value" in error
     assert keys(site) == ["good"] * 4
 
     site.apus("topic", "alter", "t", "--config", "value.schema.subjects=t-*", "--config", "key.schema.validation=true")
@@ -89,6 +90,26 @@ def test_new_ids_pass_in_order_and_known_ones_without_the_registry(tmp_path, set
         cluster.nodes[2].kill()
         producer = Producer({"bootstrap.servers": cluster.nodes[3].address})
         assert send(producer, value) is None and send(producer, (99).to_bytes(5)).code() == KafkaError.INVALID_RECORD
+
+
+def test_a_rejected_batch_of_a_transaction_is_not_waited_for(site):
+    site.apus("topic", "create", "t", "--partitions", 1, *ON)
+    value, _ = register(site.registry, "t-value")
+    producer = Producer({"bootstrap.servers": site.bootstrap, "transactional.id": "x", "batch.num.messages": 1})
+    producer.init_transactions(60)
+    producer.begin_transaction()
+    assert send(producer, value, key="aborted") is None
+    # Both are sent before the broker rejects the first.
+    site.nodes[1].pause()
+    for each in b"text", value:
+        producer.produce("t", each, key="aborted")
+    producer.flush(1)
+    site.nodes[1].resume()
+    producer.flush(60)
+    producer.abort_transaction(60)
+    producer.begin_transaction()
+    assert send(producer, value, key="committed") is None
+    producer.commit_transaction(60)
 
 
 def test_a_mirror_copies_every_record_and_validates_after_its_promotion(site, tmp_path):

@@ -2,8 +2,7 @@
 public enum ApusOnlyKeys {
   private static let definitions: [ConfigDefinition] =
     (ConfigRegistry.topicConfigs + ConfigRegistry.unlistedTopicConfigs + ConfigRegistry.brokerConfigs)
-    // Nothing that Kafka does depends on the registry's note, so it may ignore that.
-    .filter { $0.isDynamic && $0.kafka != .has && $0.name != Keys.console.usedSchemaIDs.name }
+    .filter { $0.isDynamic && $0.kafka != .has }
   private static let reservedPrefixes: [String] = Self.definitions.flatMap { $0.traits }.compactMap {
     if case .reservesPrefix(let prefix) = $0 { prefix } else { nil }
   }

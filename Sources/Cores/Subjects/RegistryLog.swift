@@ -96,6 +96,9 @@ public struct RegistryLog: Sendable {
       let keys: String = state.byID[id].prefix(3).map { $0.key.description }.joined(separator: " and ")
       texts.append("another registry gave the schema ID \(id.number) to different texts: compare \(keys)")
     }
+    for (id, key) in state.overwritten.filter({ state.byID[$0.key].isEmpty }).sorted(by: { $0.key.number < $1.key.number }).prefix(5) {
+      texts.append("the schema ID \(id.number) was overwritten by another \(key); it is in \(TopicName.schemas) only until compaction")
+    }
     return texts
   }
 

@@ -80,11 +80,16 @@ public struct RegistryReplica: Sendable {
     if let attempt = self.log.attempt, attempt.isFound { return .done(attempt.decision) }
     if hasReadFailed || self.log.readAt == nil { return .readAgain }
     if let known = self.backup, self.log.offset < known.end { self.backup?.lastLostUpload = known.lastUpload }
-    let causes: [String] = [cluster.takeoverCount?.description, self.backup?.lastLostUpload?.description].compactMap { $0 }
+    var causes: [String] = [cluster.takeoverCount?.description, self.backup?.lastLostUpload?.description].compactMap { $0 }
+    // It cannot store `UsedIDs`, so any topic may have replaced another.
+    if cluster.isAdopted { causes.append("adopted") }
     self.log.machine.takeover = causes.isEmpty ? nil : "\(self.log.head?.id ?? .zero)-\(causes.joined(separator: "-"))"
     self.log.machine.lastLostID = max(self.log.highestSeenID, cluster.usedIDs?.lastLostID(in: self.usedIDs) ?? 0)
     let decision: RegistryDecision = self.log.machine.decide(request, allows: allows)
     if decision.records.isEmpty { return .done(decision) }
+    if case .success(.change(.register)) = request.route, let reason = self.reasonToWait(given: cluster.usedIDs) {
+      return .done(RegistryDecision(RegistryError(.notPermitted, reason)))
+    }
     if let node = cluster.outdatedBroker {
       return .done(RegistryDecision(RegistryError(.notPermitted, "The registry is read-only until broker \(node) is upgraded.")))
     }
@@ -101,6 +106,12 @@ public struct RegistryReplica: Sendable {
   }
 
   private var usedIDs: UsedIDs { UsedIDs(topicID: self.log.head?.id ?? .zero, id: self.log.machine.state.highestID) }
+
+  /// A restore would overwrite the versions that were registered meanwhile. Setting any mode says that none will come.
+  public func reasonToWait(given stored: UsedIDs?) -> String? {
+    guard stored != nil, self.usedIDs.id == 0, self.log.machine.state.modes.isEmpty else { return nil }
+    return "Topic \(TopicName.schemas) has lost all its schemas. Restore it, or give them up with `apus schema config --mode READWRITE`."
+  }
 
   /// What to store instead of this note, if anything.
   public func renewal(of stored: UsedIDs?, isDue: Bool = false) -> UsedIDs? {

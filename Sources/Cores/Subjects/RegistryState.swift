@@ -25,6 +25,8 @@ public struct RegistryState: Sendable {
   private(set) var takeovers: Set<String> = []
   /// IDs that stand for different texts, each with the version that was written last.
   private(set) var disputed: [SchemaID: VersionKey] = [:]
+  /// IDs whose version a record with another ID has overwritten.
+  private(set) var overwritten: [SchemaID: VersionKey] = [:]
   var races: WriteRaces = WriteRaces()
 
   /// Ascending and never empty.
@@ -130,6 +132,7 @@ public struct RegistryState: Sendable {
       }
     }
     self.contexts.insert(key.subject.parent)
+    if let old = self[key], old.id != id { self.overwritten[old.schemaID] = key }
     self.remove(key)
     let position: Int = self.position(of: key)
     self.histories[key.subject, default: []].insert(version, at: position)

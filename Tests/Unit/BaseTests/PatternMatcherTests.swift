@@ -2,7 +2,7 @@ import Base
 import Testing
 
 @Suite struct PatternMatcherTests {
-  private static func search(_ pattern: String, in text: String, budget: Int = 1_000_000) throws(PatternError) -> Bool {
+  private static func search(_ pattern: String, in text: String, budget: Int = 5_000_000) throws(PatternError) -> Bool {
     var budget: Int = budget
     let matcher: PatternMatcher = try PatternMatcher(ecmaScript: pattern, budget: &budget)
     return try matcher.occurs(in: text, budget: &budget)

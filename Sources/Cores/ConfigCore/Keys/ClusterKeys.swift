@@ -1,5 +1,8 @@
 /// The keys by which nodes form one cluster. Timeouts are shorter than Kafka's, which take nine seconds to notice a silent failure.
 public final class ClusterKeys: KeyGroup {
+  public let usedSchemaIDs: BrokerKey<String> = .init(
+    "schema.registry.used.ids", .string, nil, dynamic: .cluster, kafka: .lacks,
+    "Set by the schema registry: its topic's ID and a recent schema ID. If that topic is lost, new IDs begin after a gap.")
   public let processRoles: BrokerKey<[String]> = .init(
     "process.roles", .list, "broker,controller", .elements(["broker", "controller"]), kafka: .has,
     "The roles of this node: broker, controller, or both. Default in Apus: both.")

@@ -9,9 +9,6 @@ public final class ConsoleKeys: KeyGroup {
   public let registryListener: BrokerKey<String> = .init(
     "schema.registry.listener", .string, nil, kafka: .lacks, traits: [.emptyMeansNone],
     "The HOST:PORT on which a broker serves the built-in schema registry. It shares TLS and logins with the console. Off if unset.")
-  public let usedSchemaIDs: BrokerKey<String> = .init(
-    "schema.registry.used.ids", .string, nil, dynamic: .cluster, kafka: .lacks,
-    "Set by the schema registry: its topic's ID and a recent schema ID. If that topic is lost, new IDs begin after a gap.")
   public let schemaWorkerMemoryBytes: BrokerKey<Int> = .init(
     "schema.worker.memory.bytes", .long, "1073741824", .atLeast(67_108_864), kafka: .lacks,
     "The memory limit of each child process that parses schemas. By default, at most an eighth of the node's own limit.")

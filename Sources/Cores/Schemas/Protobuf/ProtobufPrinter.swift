@@ -107,12 +107,12 @@ struct ProtobufPrinter {
   private mutating func types(in id: Int) {
     let messages: [Int] = self.tree.children(.message, of: id).filter { !self.collapsed.contains($0) }
     let enumerations: [Int] = self.tree.children(.enumeration, of: id)
-    var oneofs: [Int?: [Int]] = Dictionary(grouping: self.tree.children(.field, of: id)) { self.tree.nodes[$0].oneof }
+    var fieldsByOneof: [Int?: [Int]] = Dictionary(grouping: self.tree.children(.field, of: id)) { self.tree.nodes[$0].oneof }
     if !messages.isEmpty || !enumerations.isEmpty { self.write("\n") }
     for message in messages {
       let declaration: Int = self.tree.isMapEntry(message) ? message : self.tree.nodes[message].owner ?? message
       if let oneof: Int = self.tree.nodes[declaration].oneof {
-        if let members: [Int] = oneofs.removeValue(forKey: oneof) { self.block("oneof", oneof, members: members) }
+        if let members: [Int] = fieldsByOneof.removeValue(forKey: oneof) { self.block("oneof", oneof, members: members) }
       } else if self.tree.nodes[declaration].kind == .extensionField {
         self.extend([declaration])
       } else {

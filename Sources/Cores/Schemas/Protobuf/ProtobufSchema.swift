@@ -41,6 +41,9 @@ public struct ProtobufSchema: Schema {
     if let layout, layout != self.indexes.layout() { throw SchemaError("no .proto text has the descriptor's order of groups and messages") }
   }
 
+  /// Whether serializers use these indexes for different messages.
+  public func isAmbiguous(_ message: [Int]) -> Bool { (try? self.indexes.candidates(at: message).count) != 1 }
+
   func text(_ form: SchemaSource.Form) throws(SchemaError) -> String {
     switch form {
     case .stored: try ProtobufPrinter.text(of: self.file, in: self.tree, [.keepsEntries, .keepsMapsLast])

@@ -3,7 +3,7 @@ public struct SchemaService {
   /// Takes a request to a service, and returns the response.
   public typealias Transport = @Sendable ([UInt8]) throws(SchemaError) -> [UInt8]
 
-  enum Operation: String { case summarize, print, compare, decode, encode }
+  enum Operation: String { case summarize, format, compare, decode, encode }
 
   public static let responseBytesMax: Int = 16 << 20
   public static let inThisProcess: Transport = { request in
@@ -31,7 +31,7 @@ public struct SchemaService {
     var texts: [String] = []
     switch operation {
     case .summarize: texts = Self.summary(of: schema)
-    case .print:
+    case .format:
       let form: SchemaSource.Form = SchemaSource.Form(rawValue: request.text()) ?? .stored
       texts =
         if case .protobuf(let file) = schema { [try file.text(form)] } else {

@@ -43,7 +43,7 @@ public struct SchemaSource: Sendable {
     }
   }
 
-  public func text(_ form: Form) -> SchemaQuery<String> { SchemaQuery(.print, self, [ArraySlice(form.rawValue.utf8)]) { $0.text() } }
+  public func text(_ form: Form) -> SchemaQuery<String> { SchemaQuery(.format, self, [ArraySlice(form.rawValue.utf8)]) { $0.text() } }
 
   public func incompatibilities(reading writer: SchemaSource, isLenient: Bool) -> SchemaQuery<[Incompatibility]> {
     SchemaQuery(.compare, self, [writer.message.bytes, isLenient ? [1] : []]) {

@@ -29,6 +29,11 @@ package struct RecordEncoder: Sendable {
     (self.message, self.tag, self.usesHeader) = (indexes, tag, usesHeader)
   }
 
+  package var warning: String? {
+    guard case .protobuf(let schema) = self.schema, let message = self.message, schema.isAmbiguous(message) else { return nil }
+    return "\(self.name) has a map before this message, so `apus consume` may show its records raw. Declare the map after it."
+  }
+
   private static func version(_ number: Int64?, of subject: String, _ registry: RegistryClient) async throws -> (JSONValue, name: String)? {
     let document: JSONValue
     do throws(RegistryFailure) { document = try await registry.version(number, of: subject) } catch {

@@ -70,8 +70,8 @@ package actor BuiltInRegistry {
       while (try? await Task.sleep(for: .seconds(1))) != nil {
         let note: UsedIDs? = self.cluster().usedIDs
         await self.catchUp()
-        self.report(
-          self.topic == nil ? "" : self.failure?.description ?? "", self.replica.warnings(given: self.failure == nil ? note : nil))
+        let problem: String? = self.failure?.description ?? self.replica.reasonToWait(given: note)
+        self.report(self.topic == nil ? "" : problem ?? "", self.replica.warnings(given: problem == nil ? note : nil))
         await self.noteUsedIDs()
       }
       await self.topic.take()?.admin.close()
@@ -86,8 +86,9 @@ package actor BuiltInRegistry {
     self.publish = publish
     self.publishState()
     self.start()
+    let note: UsedIDs? = self.cluster().usedIDs
     if self.failure == nil || self.topic == nil { await self.catchUp() }
-    return self.failure?.description
+    return self.failure?.description ?? self.replica.reasonToWait(given: note)
   }
 
   private func publishState() {
@@ -153,9 +154,13 @@ package actor BuiltInRegistry {
     }
     var cause: KafkaError = KafkaError(.timeout, "too many concurrent changes")
     for _ in 0..<1_000 where .now - self.decidingTime < deadline {
+      // A note that is newer than the read would look like a loss.
+      let note: UsedIDs? = self.cluster().usedIDs
       await self.catchUp()
+      var cluster: RegistryReplica.Cluster = self.cluster()
+      cluster.usedIDs = note
       do {
-        switch await self.nextWrite(request, allows) {
+        switch await self.nextWrite(request, in: cluster, allows) {
         case .done(let decision): return decision
         case .readAgain: if let failure = self.failure { throw failure }
         case .createTopic(let factor, let configs):
@@ -178,8 +183,10 @@ package actor BuiltInRegistry {
     return Self.failed(cause)
   }
 
-  private func nextWrite(_ request: RegistryRequest, _ allows: @escaping Authorizer) async -> RegistryReplica.Write {
-    let (cluster, start): (RegistryReplica.Cluster, ContinuousClock.Instant) = (self.cluster(), .now)
+  private func nextWrite(_ request: RegistryRequest, in cluster: RegistryReplica.Cluster, _ allows: @escaping Authorizer) async
+    -> RegistryReplica.Write
+  {
+    let start: ContinuousClock.Instant = .now
     let (write, copy): (RegistryReplica.Write, RegistryReplica) = await self.decide(request) { replica, hasReadFailed in
       var copy: RegistryReplica = replica
       return (copy.nextWrite(for: request, in: cluster, hasReadFailed: hasReadFailed, allows: allows), copy)
@@ -190,9 +197,9 @@ package actor BuiltInRegistry {
 
   private func noteUsedIDs() async {
     let note: UsedIDs? = self.replica.renewal(of: self.cluster().usedIDs, isDue: self.noteDueAt <= .now)
-    guard self.failure == nil, self.nextNote <= .now, let note else { return }
+    guard self.failure == nil, self.nextNote <= .now, let note, !self.cluster().isAdopted else { return }
     self.noteDueAt = .now + .seconds(300)
-    do { try await self.connect().admin.alterConfigs(.allBrokers, [Keys.console.usedSchemaIDs.name: .set(note.description)]) } catch {
+    do { try await self.connect().admin.alterConfigs(.allBrokers, [Keys.cluster.usedSchemaIDs.name: .set(note.description)]) } catch {
       // A controller of an earlier release rejects the key.
       self.nextNote = .now + .seconds(error.isRetriable ? 10 : 60)
       self.log.warning("schema registry cannot note its used IDs", metadata: ["reason": "\(error)"])

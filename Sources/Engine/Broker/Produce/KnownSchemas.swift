@@ -17,9 +17,13 @@ public final class KnownSchemas: Sendable {
     let state: Mutex<(generation: Int, tags: Set<SchemaTag>)> = Mutex((0, []))
   }
 
-  private let lookup: Mutex<Lookup?> = Mutex(nil)
+  private struct Source {
+    var lookup: Lookup?
+    var refresh: Refresh?
+  }
+
+  private let source: Mutex<Source> = Mutex(Source())
   private let generation: Atomic<Int> = Atomic(0)
-  private let reader: Mutex<Refresh?> = Mutex(nil)
   private let needed: Atomic<Bool> = Atomic(false)
 
   /// Whether any topic has asked for validation since the start.
@@ -27,17 +31,18 @@ public final class KnownSchemas: Sendable {
 
   /// It is first called when a topic asks for validation, also on a broker that does not lead the topic yet.
   public func connect(_ refresh: @escaping Refresh) {
-    self.reader.withLock { $0 = refresh }
+    self.source.withLock { $0.refresh = refresh }
     if self.isNeeded { refresh { _ in } }
   }
 
   public func publish(_ lookup: @escaping Lookup) {
-    let former: Lookup? = self.lookup.withLock { exchange(&$0, with: lookup) }
+    // Freeing a large registry must not hold the lock.
+    let former: Source = self.source.withLock { source in exchange(&source, with: Source(lookup: lookup, refresh: source.refresh)) }
     withExtendedLifetime(former) { _ = self.generation.add(1, ordering: .releasing) }
   }
 
   func refresh(_ done: @escaping @Sendable (String?) -> Void) {
-    if let reader = self.reader.withLock({ $0 }) { reader(done) } else { done("the broker is starting") }
+    if let reader = self.source.withLock({ $0.refresh }) { reader(done) } else { done("the broker is starting") }
   }
 
   /// Nil if the topic does not validate.
@@ -55,7 +60,7 @@ public final class KnownSchemas: Sendable {
       let generation: Int = self.generation.load(ordering: .acquiring)
       return passed.state.withLock { state in
         if state.generation != generation { state = (generation, []) }
-        return state.tags.contains(tag) || self.lookup.withLock { $0?(tag, subjects) } == true && state.tags.insert(tag).inserted
+        return state.tags.contains(tag) || self.source.withLock { $0.lookup?(tag, subjects) } == true && state.tags.insert(tag).inserted
       }
     }
   }

@@ -119,11 +119,11 @@ final class ProduceAppender: Sendable {
           // Every client retries on this code, and knows that nothing was written.
           answer.fail(.notEnoughReplicas, "The broker does not know a schema ID of the batch, and cannot read the schemas: \(failure)")
           answer.recordErrors = []
-          if case .success(let partition) = topic.partition(PartitionID(data.index)), case .bytes(let records)? = data.records,
-            let header = records.withUnsafeReadableBytes({ BatchHeader(reading: $0) })
-          {
-            LeaderLogWriter(partition).expectRetry(by: header.producerID)
-          }
+        }
+        if isUnknown, case .success(let partition) = topic.partition(PartitionID(data.index)), case .bytes(let records)? = data.records,
+          let header = records.withUnsafeReadableBytes({ BatchHeader(reading: $0) })
+        {
+          LeaderLogWriter(partition).noteRejection(of: header, isFinal: failure == nil)
         }
         if answer.errorCode != .none { self.traffic.noteRefusal(answer.errorCode, topic: topic.id) }
         response.responses[row].partitionResponses[column] = answer
@@ -174,6 +174,9 @@ final class ProduceAppender: Sendable {
       hasUnknownSchema = error.dependsOnRegistry
       answer.recordErrors = error.records.map { .init(batchIndex: $0.index, batchIndexErrorMessage: $0.message) }
       let header: BatchHeader? = records.withUnsafeReadableBytes { BatchHeader(reading: $0) }
+      if let header, topic.schemas != nil, !error.records.isEmpty, !hasUnknownSchema {
+        LeaderLogWriter(partition).noteRejection(of: header, isFinal: true)
+      }
       if header?.magic == 2, header?.totalByteCount == records.readableBytes { Self.noteLogStart(of: partition, in: &answer) }
       return
     }

@@ -26,8 +26,10 @@ final class TopicSettings: Sendable {
     // No record should reach the store long before its schema.
     if name == TopicName.schemas { defaults.remoteUploadInterval = .zero }
     var config: TopicConfig = self.resolve(name, image, defaults)
-    // A mirror's `--config` reaches this topic too, and the registry's records have no schema.
-    if name == TopicName.schemas { (config.validatesKeys, config.validatesValues) = (false, false) }
+    if name == TopicName.schemas {
+      // A mistake, or a mirror's `--config`, must neither reject nor expire the registry's records.
+      (config.validatesKeys, config.validatesValues, config.retention, config.retentionBytes) = (false, false, nil, nil)
+    }
     let isRestoring: Bool = config.restoreSource != nil && config.restoredPartitionCount != 0
     config.isBackedUp =
       (self.node.config.tiering != nil || isRestoring) && config.cleanupPolicy.contains(.compact) && !config.deletesRemoteOnDisable

@@ -1,3 +1,5 @@
+import Synchronization
+
 /// A script or another property of `\p{...}`. The standard library reveals most of them only through `Regex`.
 struct UnicodeProperty: Sendable {
   /// In steps of `PatternMatcher`.
@@ -10,8 +12,13 @@ struct UnicodeProperty: Sendable {
     """.split(separator: " ")
 
   var isWanted: Bool = true
-  // Matching does not change it.
-  nonisolated(unsafe) private let regex: Regex<AnyRegexOutput>
+  private let compiled: Compiled
+
+  private final class Compiled: Sendable {
+    let regex: Mutex<Regex<AnyRegexOutput>>
+
+    init(_ text: String) throws { self.regex = Mutex(try Regex(text).matchingSemantics(.unicodeScalar)) }
+  }
 
   /// Also takes a script's bare name, and Java's prefix `Is`.
   init?(_ name: Substring) {
@@ -20,11 +27,12 @@ struct UnicodeProperty: Sendable {
     let hasKind: Bool = ["sc=", "script=", "scx=", "script_extensions=", "gc=", "general_category="].contains(
       where: name.lowercased().hasPrefix)
     let spellings: [Substring] = hasKind || Self.binaryNames.contains(bare) ? [bare] : ["gc=\(bare)", "sc=\(bare)"]
-    guard let regex = spellings.compactMap({ try? Regex("\\p{\($0)}") }).first else { return nil }
-    self.regex = regex.matchingSemantics(.unicodeScalar)
+    guard let compiled = spellings.compactMap({ try? Compiled("\\p{\($0)}") }).first else { return nil }
+    self.compiled = compiled
   }
 
   func holds(for value: UInt32) -> Bool {
-    (Unicode.Scalar(value).flatMap { try? self.regex.wholeMatch(in: String($0)) } != nil) == self.isWanted
+    let text: String = Unicode.Scalar(value).map(String.init) ?? ""
+    return self.compiled.regex.withLock { (try? $0.wholeMatch(in: text)) != nil } == self.isWanted
   }
 }

@@ -71,6 +71,8 @@ enum JSONRecord {
     _ part: JSONValue?, _ name: String, of line: JSONValue, with encoders: Encoders, into record: inout ProducerRecord
   ) throws(Failure) {
     func has(_ suffix: String) -> Bool { line[name + suffix].map { $0 != .null } ?? false }
+    // A binary key can look like any ID, so keys count only in a topic with a subject for them.
+    if has("Error"), name != "key" || encoders.key != nil { try encoders.original.checkUndecoded(record, isKey: name == "key") }
     if let part, !has("Base64"), let bytes = try encoders.original.bytes(of: part, name, in: line, headers: record.headers) {
       if name == "key" { record.key = bytes } else { record.value = bytes }
       return

@@ -38,6 +38,20 @@ struct OriginalBytes {
     return json.withUnsafeBytes { try? JSONParser.parse($0, keepsNumberText: true) }?.bytes == part.bytes ? bytes : nil
   }
 
+  /// For what `consume` could not decode. If this registry can, the ID may mean something else here.
+  func checkUndecoded(_ record: ProducerRecord, isKey: Bool) throws(JSONRecord.Failure) {
+    let header: [UInt8]? = record.headers.last { $0.name == SchemaTag.headerName(isKey: isKey) }?.value
+    let bytes: [UInt8] = (header ?? []) + ((isKey ? record.key : record.value) ?? [])
+    guard self.registry != nil, let tag = bytes.withUnsafeBytes({ SchemaTag(startOf: $0, isHeader: header != nil) }) else { return }
+    guard let known = self.schemas[tag] else { throw JSONRecord.Failure(needing: tag) }
+    guard let schema = known else { return }
+    var json: [UInt8] = []
+    do { _ = try schema.decode(record: bytes[tag.byteCount...], into: &json) } catch { return }
+    throw JSONRecord.Failure(
+      "the \(isKey ? "key" : "payload") was not decoded, and its ID \(tag) may be another schema's here; to copy it, pass --no-schema"
+    )
+  }
+
   static func checksum(_ json: UnsafeRawBufferPointer, message: String?) -> Int64 {
     Int64(CRC32C.checksum(json) ^ (message.map { Array($0.utf8).withUnsafeBytes { CRC32C.checksum($0) } } ?? 0))
   }

@@ -93,6 +93,7 @@ struct EncodingOptions: ParsableArguments {
     let value: RecordEncoder? = try await RecordEncoder(
       registry, subject: subject, isKey: false, version: self.schemaVersion, message: self.message, usesHeader: self.schemaHeader)
     if key == nil, self.needsKey { throw CommandFailure("subject '\(keySubject)' does not exist; see `apus schema list`") }
+    for case let warning? in [key?.warning, value?.warning] { StandardError.notice("Warning: \(warning)") }
     var encoders: JSONRecord.Encoders = JSONRecord.Encoders(key: key, value: value)
     (encoders.original.registry, encoders.original.isWanted) = (registry, (!self.needsKey && !self.schemaHeader, !self.needsValue))
     if value == nil, self.needsValue || source.schemaRegistry != nil && key == nil {

@@ -41,7 +41,7 @@ struct NodeRegistry: Sendable {
       // Conditional appends came with mirrors.
       cluster.outdatedBroker = image.brokers.first { !$0.features.contains { $0.name == MirrorVersion.feature } }?.nodeID.rawValue
       cluster.takeoverCount = image.schemaTakeoverCount
-      cluster.usedIDs = image.configs(of: .defaultBroker)[Keys.console.usedSchemaIDs.name].flatMap(UsedIDs.init)
+      cluster.usedIDs = image.configs(of: .defaultBroker)[Keys.cluster.usedSchemaIDs.name].flatMap(UsedIDs.init)
       // Clients register schemas on old disks before the operator has claimed the prefix, or restored the topic that they lack.
       let store: TieringMeasures? = broker.tieringMeasures
       let lost: [KafkaUUID] = store?.unknownTopics.filter { $0.name == TopicName.schemas }.map { $0.topicId } ?? []

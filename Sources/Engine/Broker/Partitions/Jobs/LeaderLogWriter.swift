@@ -104,8 +104,16 @@ struct LeaderLogWriter: Sendable {
     return result
   }
 
-  /// The producer will send a batch again, so its later ones must go on waiting.
-  func expectRetry(by producer: ProducerID) { self.partition.state.withLock { $0.leaderWriter.sequenceGaps.close(producer) } }
+  /// While a batch will come again, the producer's later ones go on waiting for it. If it fails its transaction, librdkafka must hear
+  /// of the gap at once, or the next transaction fails too.
+  func noteRejection(of header: BatchHeader, isFinal: Bool) {
+    if isFinal, !header.attributes.isTransactional { return }
+    let past: Instant = self.environment.now() + (.zero - SequenceGaps.patience)
+    self.partition.state.withLock { state in
+      state.leaderWriter.sequenceGaps.close(header.producerID)
+      if isFinal { _ = state.leaderWriter.sequenceGaps.mayClose(header.producerID, header.producerEpoch, now: past) }
+    }
+  }
 
   /// A producer that the log does not know begins with its first batch, unless that does not come.
   private func write(

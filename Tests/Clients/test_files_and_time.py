@@ -128,6 +128,7 @@ def test_a_broker_works_with_every_long_config_at_its_maximum(start):
     assert len(settings) > 20 and len(config) > 10
     # This one would reject all writes.
     del settings["disk.reserve.bytes"]
+    settings |= dict(re.findall(r"(?m)^\| `(\S+)` \| long \|[^|]*\| \d+ to (\d+) \|", brokers))
     broker = start(settings)
     create(broker, "t", config={**config, "cleanup.policy": "compact,delete"})
     timestamps = [1, time.time_ns() // 1000, time.time_ns()]

@@ -1,4 +1,4 @@
-"""Tests/Plugins/failures.py: only a timeout gets a second run, and every failure is named."""
+"""Tests/Plugins/failures.py: only a timeout or a changed network gets a second run, and every failure is named."""
 
 import os
 import subprocess
@@ -9,9 +9,11 @@ import pytest
 from Harness.apus_process import ROOT
 
 SLOW, WRONG = "assert False, 'not within 60 s: healthy'", "assert [1] == [1, 2]"
+INTERRUPTED = "assert not ['net::ERR_NETWORK_CHANGED']"
+CASES = [([SLOW], True), ([SLOW, WRONG], False), ([SLOW] * 3, False), ([INTERRUPTED], True), ([INTERRUPTED, WRONG], False)]
 
 
-@pytest.mark.parametrize(("bodies", "is_repeated"), [([SLOW], True), ([SLOW, WRONG], False), ([SLOW] * 3, False)])
+@pytest.mark.parametrize(("bodies", "is_repeated"), CASES)
 def test_which_files_run_again(tmp_path, bodies, is_repeated):
     for number, body in enumerate(bodies):
         (tmp_path / f"test_{number}.py").write_text(f"def test_it():\n    {body}\n")

@@ -89,7 +89,20 @@ def test_a_record_is_decoded_as_its_message_or_stays_raw(codec, tmp_path, name):
         assert [*indexes(type(file).FromString(base64.b64decode(served.text)).message_type)] == [*indexes(file.message_type)]
     names, records = write(codec, name, file, {}, uses_id_of_text=True)
     for message, record in itertools.zip_longest(names, records):
-        assert record.get("payloadMessage") == message or message in record["payloadError"] and name not in ("last", "unlike", "single")
+        assert record.get("payloadMessage") == message or message in record["payloadError"] and name not in ("last", "single")
+
+
+def test_a_field_that_only_its_sibling_declares_does_not_rename_a_record(codec, tmp_path):
+    file = compiled(tmp_path, "unlike")
+    debit = next(each for each in file.message_type[0].nested_type if each.name == "Debit")
+    debit.field[0].number = 2
+    codec.http.put(f"{codec.cluster.registry}/config", json={"compatibility": "NONE"})
+    try:
+        names, records = write(codec, "unlike", file, {}, uses_id_of_text=True)
+    finally:
+        codec.http.delete(f"{codec.cluster.registry}/config")
+    (record,) = (record for name, record in zip(names, records, strict=True) if name.endswith("Debit"))
+    assert "Debit" in record["payloadError"] and "payloadMessage" not in record
 
 
 def test_a_lookup_finds_no_id_under_which_a_message_is_another(codec, tmp_path):

@@ -11,7 +11,6 @@ struct ProtobufEntries {
   static let countMax: Int = 2_000_000
 
   private var rest: ArraySlice<Entry>
-  private(set) var hasUnknownField: Bool = false
 
   var count: Int { self.rest.count }
 
@@ -27,10 +26,7 @@ struct ProtobufEntries {
           let value: ProtobufValue = try wireType == 3 ? .bytes(reader.group(number)) : reader.value(of: number, wireType: wireType)
           guard let field: ProtobufField = type.field(number),
             wireType == field.kind.wireType || wireType == 2 && field.isRepeated && field.kind.isPackable && !value.isZero
-          else {
-            self.hasUnknownField = true
-            continue
-          }
+          else { continue }
           (isSorted, previous) = (isSorted && previous <= number, number)
           if field.oneof != nil { oneofCount += 1 }
           entries.append(Entry(field: field, value: value))

@@ -1,12 +1,8 @@
-import Protobuf
-
 /// Finds the message that a record's message indexes name.
 ///
 /// For protoc, a map's entry is a nested message where the map is declared. For Confluent's Java code, it comes last. A descriptor
 /// settles this, but text with a map before nested messages does not: its ID can be on records from either kind of serializer.
 struct ProtobufIndexes {
-  private static let candidateCountMax: Int = 64
-
   private let types: [ProtobufType]
   private let roots: [Int]
 
@@ -76,13 +72,10 @@ struct ProtobufIndexes {
     return found
   }
 
-  /// Of several candidates, only one may have all the fields of the record.
-  func type(at path: [Int], of payload: ArraySlice<UInt8>) throws(SchemaError) -> Int {
+  /// The record's fields cannot choose among several candidates: it may have fields that its own message lacks.
+  func type(at path: [Int]) throws(SchemaError) -> Int {
     let candidates: [Int] = try self.candidates(at: path)
-    let fitting: [Int] =
-      (2...Self.candidateCountMax).contains(candidates.count)
-      ? candidates.filter { (try? ProtobufEntries([.bytes(payload)], type: self.types[$0]))?.hasUnknownField == false } : candidates
-    if fitting.count == 1 { return fitting[0] }
+    if candidates.count == 1 { return candidates[0] }
     let names: String = candidates.prefix(10).map { self.types[$0].fullName }.joined(separator: " or ")
     throw SchemaError("the record can be \(names): serializers number the messages after a map in different ways")
   }

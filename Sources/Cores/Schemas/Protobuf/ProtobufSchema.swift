@@ -77,7 +77,7 @@ public struct ProtobufSchema: Schema {
   func decode(_ payload: ArraySlice<UInt8>, message: [Int], showsDefaults: Bool, into output: inout [UInt8]) throws(SchemaError) -> String {
     var decoder: ProtobufDecoder = ProtobufDecoder(types: self.types, messageByName: self.messageByName)
     decoder.showsDefaults = showsDefaults
-    let type: Int = try self.indexes.type(at: message, of: payload)
+    let type: Int = try self.indexes.type(at: message)
     try decoder.decode(payload, type: type, into: &output)
     return self.types[type].fullName
   }

@@ -356,6 +356,10 @@ def test_an_old_java_client_gets_only_the_members_that_it_knows(api):
             for more in ({}, {"Confluent-Accept-Unknown-Properties": "true"})
         )
         assert old.keys() == members and new.keys() >= {"guid", "subject", "version"}
+    # The serializers of version 8.0.0 send the same headers, and these requests.
+    lookups = "POST /subjects/s?normalize=false", "GET /subjects/s/versions/latest", "GET /schemas/ids/1?subject=s"
+    for method, path in map(str.split, ("POST /subjects/s/versions?normalize=false", *lookups)):
+        assert "guid" in requests.request(method, api.url + path, json={"schema": record()}, headers=java, timeout=30).json()
 
 
 def test_the_metadata_names_the_cluster(api, site):

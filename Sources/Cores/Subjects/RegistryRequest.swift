@@ -53,9 +53,18 @@ public struct RegistryRequest: Sendable {
   /// Whether the decision may ask the `SchemaService`.
   public var mayParse: Bool { !self.body.isEmpty || self["format"] != nil }
 
+  /// Confluent's Java client 8.0 sends the same headers as 6.1, and its serializers take the GUID from the responses to these requests.
+  private var mayNeedGUID: Bool {
+    switch self.route {
+    case .success(.schemaOfGUID), .success(.versionWithMetadata): true
+    case .success(.version(let key, _)): key.number == VersionKey.latest
+    default: self.query.contains { ["normalize", "subject", "format"].contains($0.name) }
+    }
+  }
+
   /// Leaves out what an old client would fail on. Metadata and rules stay: a client that skipped them could write a secret in the clear.
   func fitted(_ response: JSONValue) -> JSONValue {
-    guard self.isFromOldJavaClient, response["metadata"] ?? response["ruleSet"] == nil else { return response }
+    guard self.isFromOldJavaClient, !self.mayNeedGUID, response["metadata"] ?? response["ruleSet"] == nil else { return response }
     if let elements = response.asArray { return .array(elements.map(self.fitted)) }
     guard let members = response.asMembers else { return response }
     if case .success(.change(.register)) = self.route { return .object(members.filter { $0.0 == "id" }) }

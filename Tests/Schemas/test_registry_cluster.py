@@ -174,7 +174,23 @@ def test_a_lost_topic_never_restarts_the_ids(site):
         assert "Restore it, or give them up" in register(site.registry, name, name).text
         site.apus("schema", "config", "--mode", "READWRITE", "--schema-registry", site.registry)
         used.append(register(site.registry, name, name).json()["id"])
-    assert used == [1, 2, 100_002, 200_003]
+    assert used == [1, 2, 100_003, 200_004]
+
+
+def test_a_late_restore_replaces_no_newer_schema(site):
+    register(site.registry, "a", "Old")
+    backup = site.apus("consume", "_schemas", "--from-beginning", "--exit-at-end", "--json").stdout
+    site.apus("produce", "_schemas", "--json", input=backup)
+    site.apus("topic", "delete", "_schemas", "--yes")
+    site.end()
+    site.start().apus("schema", "config", "--mode", "READWRITE", "--schema-registry", site.registry)
+    register(site.registry, "a", "New")
+    record = json.loads(backup)
+    for lines in backup, json.dumps(record | {"payload": None}):
+        refused = site.apus("produce", "_schemas", "--json", input=lines, check=False)
+        assert refused.returncode == 1 and "would replace version 1 of subject 'a'" in refused.stderr
+    site.apus("produce", "_schemas", "--json", input=json.dumps(record | {"key": json.loads(record["key"]) | {"version": 2}}))
+    assert names(site.registry) == {1: "Old", 100_002: "New"}
 
 
 def test_doctor_names_a_skipped_record_until_it_is_replaced(site):
@@ -185,7 +201,9 @@ def test_doctor_names_a_skipped_record_until_it_is_replaced(site):
     site.apus("produce", "_schemas", "--json", input=json.dumps({"key": key, "payload": {"id": 2, "schema": '"int"'}}))
     wait_until(lambda: "skips" not in doctor(site), "the report ends", 60)
     assert get(site.registry, "/subjects") == ["a", "b"]
-    site.apus("produce", "_schemas", "--json", input=json.dumps({"key": key, "payload": {"id": 3, "schema": '"long"'}}))
+    producer = Producer({"bootstrap.servers": site.bootstrap})
+    producer.produce("_schemas", json.dumps({"id": 3, "schema": '"long"'}), json.dumps(key))
+    assert producer.flush(60) == 0
     wait_until(lambda: "ID 2 was overwritten" in doctor(site), "that is reported too", 60)
 
 

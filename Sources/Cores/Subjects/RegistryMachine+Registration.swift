@@ -89,11 +89,15 @@ extension RegistryMachine {
     // Java's serializer sends the schema of a generated class, in which the referenced types are defined.
     guard submission.content.format == .avro, submission.content.references.isEmpty, submission.id == nil else { return nil }
     for version in versions.reversed() where !version.isDeleted && version.content.canBeInlined {
-      guard submission.content.contract.finds(version.content.contract),
-        let stored = try? self.reader.ask(self.state.source(of: version, inlines: true).summary)
-      else { continue }
-      if submission.matches(stored, of: version.key) { return version }
+      guard submission.content.contract.finds(version.content.contract) else { continue }
+      do throws(RegistryError) {
+        let stored: SchemaSummary = try self.reader.ask(self.state.source(of: version, inlines: true).summary)
+        if submission.matches(stored, of: version.key) { return version }
+      } catch {
+        if error.code == .fault { fault = error.comparing(with: version.key) }
+      }
     }
+    if let fault { throw fault }
     return nil
   }
 

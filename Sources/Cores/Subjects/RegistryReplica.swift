@@ -114,8 +114,8 @@ public struct RegistryReplica: Sendable {
   }
 
   /// What to store instead of this note, if anything.
-  public func renewal(of stored: UsedIDs?, isDue: Bool = false) -> UsedIDs? {
-    let limit: Int = stored.map { max($0.id + (isDue ? 0 : UsedIDs.step), $0.lastLostID(in: self.usedIDs)) } ?? 0
+  public func renewal(of stored: UsedIDs?) -> UsedIDs? {
+    let limit: Int = stored.map { max($0.id, $0.lastLostID(in: self.usedIDs)) } ?? 0
     return self.log.readAt != nil && self.usedIDs.id > limit ? self.usedIDs : nil
   }
 

@@ -1,11 +1,10 @@
 import Model
 
-/// A note in the cluster's metadata that outlasts `_schemas`: that topic's ID, and a schema ID that it had.
+/// A note in the cluster's metadata that outlasts `_schemas`: that topic's ID, and its highest schema ID.
 ///
-/// Every change of it makes the brokers resolve their configs again, so it is renewed only every `step` IDs, or every few minutes.
-/// After a loss, new IDs therefore begin well above it.
+/// It is renewed before a registration gets its response. That can fail, so after a loss, new IDs begin well above it.
 public struct UsedIDs: Equatable, Sendable, CustomStringConvertible {
-  static let step: Int = 1_000
+  private static let gap: Int = 100_000
 
   let topicID: KafkaUUID
   let id: Int
@@ -22,6 +21,6 @@ public struct UsedIDs: Equatable, Sendable, CustomStringConvertible {
 
   /// Zero if the topic that `present` describes has lost nothing.
   func lastLostID(in present: UsedIDs) -> Int {
-    present.topicID == self.topicID && present.id >= self.id ? 0 : self.id + min(100 * Self.step, (Int(Int32.max) - self.id) / 2)
+    present.topicID == self.topicID && present.id >= self.id ? 0 : self.id + min(Self.gap, (Int(Int32.max) - self.id) / 2)
   }
 }

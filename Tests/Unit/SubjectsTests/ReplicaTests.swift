@@ -28,16 +28,15 @@ struct ReplicaTests {
     }
   }
 
-  /// The topic is replaced by an old backup, and the broker restarts.
+  /// The topic is replaced by an old backup or loses its last records, and the broker restarts.
   @Test(arguments: [nil, RegistryMutant.forgetsLostIDs]) func noIDIsUsedTwice(_ mutant: RegistryMutant?) throws {
     var random = SeededGenerator(seed: 1)
     let empty = RegistryReplica(RegistryMachine(mutant: mutant, md5: digest))
     var (replica, cluster, log, topic, ids) = (empty, RegistryReplica.Cluster(), [RegistryRecord](), KafkaUUID.zero, Set<Int?>())
     for number in 0..<300 {
       if random.next() % 5 == 0 {
-        (replica, log, topic) = (
-          empty, Array(log.prefix(Int.random(in: min(1, log.count)...log.count, using: &random))), .random(using: &random)
-        )
+        (replica, log) = (empty, Array(log.prefix(Int.random(in: min(1, log.count)...log.count, using: &random))))
+        if Bool.random(using: &random) { topic = .random(using: &random) }
       }
       try self.read(log, topic: topic, into: &replica)
       cluster.usedIDs = replica.renewal(of: cluster.usedIDs) ?? cluster.usedIDs

@@ -2,7 +2,7 @@
 public final class ClusterKeys: KeyGroup {
   public let usedSchemaIDs: BrokerKey<String> = .init(
     "schema.registry.used.ids", .string, nil, dynamic: .cluster, kafka: .lacks,
-    "Set by the schema registry: its topic's ID and a recent schema ID. If that topic is lost, new IDs begin after a gap.")
+    "Set by the schema registry: its topic's ID and its highest schema ID. If that topic is lost, new IDs begin after a gap.")
   public let processRoles: BrokerKey<[String]> = .init(
     "process.roles", .list, "broker,controller", .elements(["broker", "controller"]), kafka: .has,
     "The roles of this node: broker, controller, or both. Default in Apus: both.")

@@ -32,7 +32,6 @@ package actor BuiltInRegistry {
   private let worker: SchemaWorker
   private var replica: RegistryReplica
   private let memo: WorkerMemo
-  private var noteDueAt: ContinuousClock.Instant = .now + .seconds(300)
   private var nextNote: ContinuousClock.Instant = .now
   private var publish: (@Sendable (RegistryState) -> Void)?
   private var published: (offset: Int64, head: RegistryLog.Head?)?
@@ -53,7 +52,7 @@ package actor BuiltInRegistry {
     readBackup: @escaping @Sendable () async -> RegistryReplica.Backup?, report: @escaping @Sendable (String, [String]) -> Void
   ) {
     (self.log, self.cluster, self.client, self.readBackup) = (log, cluster, client, readBackup)
-    let memo: WorkerMemo = WorkerMemo(worker)
+    let memo: WorkerMemo = WorkerMemo { request throws(SchemaError) in try worker.respond(to: request) }
     var machine: RegistryMachine = RegistryMachine(
       service: { request throws(SchemaError) in try memo.respond(to: request) }, md5: { Array(Insecure.MD5.hash(data: $0)) })
     machine.identity = identity
@@ -196,9 +195,8 @@ package actor BuiltInRegistry {
   }
 
   private func noteUsedIDs() async {
-    let note: UsedIDs? = self.replica.renewal(of: self.cluster().usedIDs, isDue: self.noteDueAt <= .now)
+    let note: UsedIDs? = self.replica.renewal(of: self.cluster().usedIDs)
     guard self.failure == nil, self.nextNote <= .now, let note, !self.cluster().isAdopted else { return }
-    self.noteDueAt = .now + .seconds(300)
     do { try await self.connect().admin.alterConfigs(.allBrokers, [Keys.cluster.usedSchemaIDs.name: .set(note.description)]) } catch {
       // A controller of an earlier release rejects the key.
       self.nextNote = .now + .seconds(error.isRetriable ? 10 : 60)
@@ -259,7 +257,7 @@ package actor BuiltInRegistry {
     }
   }
 
-  private static func error(_ problem: RegistryLog.Problem) -> KafkaError {
+  static func error(_ problem: RegistryLog.Problem) -> KafkaError {
     let topic: String = "topic \(SchemaTopic.name)"
     let remedy: String = "This broker serves the schemas until it restarts. To restore them, see the manual's page on schemas"
     return switch problem {

@@ -20,10 +20,10 @@ final class WorkerMemo: Sendable {
   /// A fault can come from a busy machine. But the retries of one subject's clients must not keep the worker from all others.
   private static let faultTime: Duration = .seconds(120)
 
-  private let worker: SchemaWorker
+  private let worker: SchemaService.Transport
   private let state: Mutex<State> = Mutex(State())
 
-  init(_ worker: SchemaWorker) { self.worker = worker }
+  init(_ worker: @escaping SchemaService.Transport) { self.worker = worker }
 
   private final class Miss: Sendable {
     let isSeen: Atomic<Bool> = Atomic(false)
@@ -50,7 +50,7 @@ final class WorkerMemo: Sendable {
   func respond(to request: [UInt8]) throws(SchemaError) -> [UInt8] {
     let key: SHA256.Digest = SHA256.hash(data: request)
     let known: Entry? = self.entry(key)
-    let entry: Entry = known ?? Entry(result: Result { () throws(SchemaError) in try self.worker.respond(to: request) }, time: .now)
+    let entry: Entry = known ?? Entry(result: Result { () throws(SchemaError) in try self.worker(request) }, time: .now)
     self.state.withLock { state in
       if state.newByteCount > Self.newByteCountMax { state = State(old: state.new) }
       guard state.new.updateValue(entry, forKey: key) == nil || known == nil else { return }

@@ -1,4 +1,5 @@
 import Base
+import ConfigCore
 import Metadata
 import Model
 
@@ -72,6 +73,11 @@ struct MetadataUpdate: Sendable {
   }
 
   private func concernsThisBroker(_ resource: ConfigResource) -> Bool {
-    resource.kind == .broker && (resource.name.isEmpty || Int32(resource.name) == self.nodeID.rawValue)
+    guard resource.kind == .broker else { return false }
+    guard resource.name.isEmpty else { return Int32(resource.name) == self.nodeID.rawValue }
+    // The registry's note changes with every new schema, and configures nothing.
+    let (old, new) = (self.previous.configs(of: resource), self.image.configs(of: resource))
+    let note: String = Keys.cluster.usedSchemaIDs.name
+    return old[note] == new[note] || old.pairs.filter { $0.name != note } != new.pairs.filter { $0.name != note }
   }
 }

@@ -2,6 +2,7 @@ import ArgumentParser
 import Base
 import CommandSupport
 import KafkaClient
+import Model
 import SchemaRegistry
 import Schemas
 import Synchronization
@@ -161,6 +162,17 @@ struct ProduceCommand: AsyncParsableCommand {
     CommandFailure("\(self.file.map { "'\($0)'" } ?? "stdin") cannot be read: \(failure)")
   }
 
+  /// Nil for a user who may write to `_schemas` but not read it.
+  private func schemaRestore() async throws -> SchemaRestore? {
+    var restore: SchemaRestore?
+    do { try await TopicCommand.withAdmin(self.client) { restore = try await SchemaRestore($0) } } catch let error as KafkaError
+      where error.code == .topicAuthorizationFailed
+    {
+      StandardError.notice("Warning: without READ on \(self.topic), it is not checked whether these records replace other schemas")
+    }
+    return restore
+  }
+
   /// Sends line after line until the input ends or a record failed for good. Returns the bytes of the lines.
   private func produce(
     _ input: consuming LineReader, with producer: KafkaProducer, _ tally: Tally, _ progress: inout ProgressLine
@@ -169,7 +181,11 @@ struct ProduceCommand: AsyncParsableCommand {
     var parser = LineParser(
       topic: self.topic, partition: self.partition, keySeparator: self.keySeparator.map(LineParser.separator), isJSON: self.json,
       headers: self.header.map { RecordHeader($0.name, text: $0.value) })
-    parser.encoders = try await self.schemas.encoders(for: self.topic, mayCopy: self.json, self.client)
+    if self.topic == TopicName.schemas {
+      parser.restore = try await self.schemaRestore()
+    } else {
+      parser.encoders = try await self.schemas.encoders(for: self.topic, mayCopy: self.json, self.client)
+    }
     var bytes = 0
     while true {
       do { try reader.fill() } catch let failure as SystemFailure { throw self.unreadable(failure) }
@@ -221,12 +237,14 @@ struct LineParser {
   let headers: [RecordHeader]
   var timestamps: TimestampCheck = TimestampCheck()
   var encoders: JSONRecord.Encoders = .init()
+  var restore: SchemaRestore?
 
   mutating func offer(
     _ line: UnsafeRawBufferPointer, number: Int, to state: inout ProducerState, timestamp: Int64
   ) throws(Failure) -> ProducerState.Offer {
     if self.isJSON { return try self.offerJSON(line, number: number, to: &state, timestamp: timestamp) }
     let (key, value) = self.split(line)
+    if let reason = self.restore?.reasonToReject(key: key.map(Array.init), value: Array(value)) { throw Failure(reason: reason) }
     if self.encoders.key != nil || self.encoders.value != nil {
       if line.allSatisfy({ $0 <= 0x20 }) { return .accepted }
       var record = ProducerRecord(topic: self.topic, key: key.map(Array.init), value: Array(value))
@@ -281,6 +299,7 @@ struct LineParser {
     } catch {
       throw Failure(reason: error.description, neededSchema: error.neededSchema)
     }
+    if let reason = self.restore?.reasonToReject(key: record.key, value: record.value) { throw Failure(reason: reason) }
     if let given = record.timestamp { self.timestamps.check(given, line: number) }
     return self.offer(record, to: &state, timestamp: timestamp)
   }

@@ -33,8 +33,6 @@ public struct LogConfig: Hashable, Sendable {
   public var fileDeleteDelay: Duration
   /// `producer.id.expiration.ms`.
   public var producerIDExpiration: Duration
-  /// Whether a log that grows fast reserves blocks ahead of its end (file size unchanged). See `ReservationRule`.
-  public var reservesAhead: Bool
   /// Whether files with bytes that were not synced are held open against the limit on open files. Where answers wait for
   /// the sync (`flush.policy=fsync`) this is needed, because an error of the device is reported to open descriptors only.
   public var holdsUnsyncedFiles: Bool
@@ -43,7 +41,7 @@ public struct LogConfig: Hashable, Sendable {
     segmentBytes: Int = 1 << 30, segmentAge: Duration = .seconds(7 * 86_400), segmentJitter: Duration = .zero,
     segmentIndexBytes: Int = 10 << 20, indexIntervalBytes: Int = 4096, retentionBytes: Int64? = nil,
     retentionAge: Duration? = .seconds(7 * 86_400), compaction: CompactionConfig? = nil, sealing: SealingConfig? = nil,
-    fileDeleteDelay: Duration = .seconds(60), producerIDExpiration: Duration = .seconds(86_400), reservesAhead: Bool = true,
+    fileDeleteDelay: Duration = .seconds(60), producerIDExpiration: Duration = .seconds(86_400),
     holdsUnsyncedFiles: Bool = true
   ) {
     self.segmentBytes = segmentBytes
@@ -57,7 +55,6 @@ public struct LogConfig: Hashable, Sendable {
     self.sealing = sealing
     self.fileDeleteDelay = fileDeleteDelay
     self.producerIDExpiration = producerIDExpiration
-    self.reservesAhead = reservesAhead
     self.holdsUnsyncedFiles = holdsUnsyncedFiles
   }
 }
@@ -81,23 +78,5 @@ public struct SealingConfig: Hashable, Sendable {
   ) {
     (self.level, self.frameByteCount, self.recompresses, self.lag) = (level, frameByteCount, recompresses, lag)
     self.segmentByteCountMin = segmentByteCountMin
-  }
-}
-
-/// When to reserve disk blocks ahead of a log's end.
-///
-/// Measured on ext4: 64 KiB appends cost 0.15-0.20 s of CPU per GB with blocks reserved 16 MiB at a time and 0.26-0.9 s
-/// without; one reservation of 16 MiB takes 50 us, one of 64 MiB 260 us. A log of a few megabytes reserves nothing, so
-/// that ten thousand idle partitions hold no more than their data.
-public enum ReservationRule {
-  public static let chunkByteCount: Int64 = 16 << 20
-  public static let smallestLogByteCount: Int64 = 4 << 20
-
-  /// The size up to which to reserve now, for a segment that is about to end at `endPosition`; nil if enough is reserved
-  /// or the segment is small. Never beyond `segmentBytes`, for the rest would be given back at once.
-  public static func reservation(endPosition: Int64, reserved: Int64, segmentBytes: Int) -> Int64? {
-    guard endPosition >= self.smallestLogByteCount, endPosition > reserved else { return nil }
-    let target = min(endPosition + self.chunkByteCount, max(Int64(segmentBytes), endPosition))
-    return target > reserved ? target : nil
   }
 }

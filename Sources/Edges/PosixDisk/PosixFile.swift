@@ -87,18 +87,7 @@ public final class PosixFile: DiskFile {
   }
 
   public func truncate(to byteCount: Int64) throws(DiskError) {
-    // To the size it has already, this gives blocks reserved beyond the end back to the file system.
     guard uninterrupted({ ftruncate(self.fd, off_t(byteCount)) }) == 0 else { throw lastError("truncate", self.path) }
-  }
-
-  public func reserve(upTo byteCount: Int64) throws(DiskError) {
-    let size = try self.byteCount()
-    guard byteCount > size else { return }
-    guard uninterrupted({ apus_reserve(self.fd, size, byteCount - size) }) == 0 else {
-      // A hint only: a file system that cannot reserve is as good as before.
-      if errno == EOPNOTSUPP || errno == ENOSYS || errno == EINVAL { return }
-      throw lastError("reserve space in", self.path)
-    }
   }
 
   public func syncFileSystem() throws(DiskError) {

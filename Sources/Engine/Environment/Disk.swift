@@ -1,4 +1,3 @@
-
 /// The file system as the storage engine sees it. Paths are absolute or relative to the process, separated by `/`.
 ///
 /// What survives a loss of power, and nothing else: the contents of a file that were written before a `sync` that returned,
@@ -107,8 +106,6 @@ public protocol DiskFile: AnyObject, Sendable {
   /// Reads up to `buffer.count` bytes from `position`; fewer only at the end of the file.
   func read(into buffer: UnsafeMutableRawBufferPointer, at position: Int64) throws(DiskError) -> Int
   func truncate(to byteCount: Int64) throws(DiskError)
-  /// Reserves blocks up to `byteCount` without changing the file's size. A hint: does nothing where the system cannot.
-  func reserve(upTo byteCount: Int64) throws(DiskError)
   /// Makes everything written before the call durable, and the size with it. Blocks: only on a work lane.
   func sync() throws(DiskError)
   /// Has the disk begin to write `range`. A hint that makes nothing durable: the next `sync` reports a failure. May block.

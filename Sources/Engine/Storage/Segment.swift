@@ -38,8 +38,6 @@ struct Segment: Sendable {
   private(set) var syncedByteCount: Int64 = 0
   /// Of the file, if the segment is sealed.
   var sealedByteCount: Int64 = 0
-  /// Up to where blocks were reserved; 0 if none were.
-  private(set) var reservedByteCount: Int64 = 0
   /// Index pacing and youngest timestamp; for the active segment always true, for others when `knowsTimes`.
   var pacing = IndexPacing()
   var knowsTimes: Bool
@@ -157,13 +155,6 @@ struct Segment: Sendable {
     let end = position + Int64(body.readableBytes)
     let file: any DiskFile
     do throws(DiskError) { file = try self.file() } catch { throw .notBegun(error) }
-    if config.reservesAhead,
-      let target = ReservationRule.reservation(endPosition: end, reserved: self.reservedByteCount, segmentBytes: config.segmentBytes)
-    {
-      // Only a hint: where it fails, the write itself says whether there is room.
-      do throws(DiskError) { try file.reserve(upTo: target) } catch {}
-      self.reservedByteCount = target
-    }
     let isSmall = body.readableBytes <= RecentWrites.writeByteCountMax
     if isSmall, self.tail == nil { self.tail = recent?.makeTail() }
     let tail = isSmall ? self.tail : nil
@@ -190,7 +181,6 @@ struct Segment: Sendable {
   /// Cuts what a failed write may have left off the file.
   private mutating func undoTornWrite(_ file: any DiskFile, _ failure: DiskError) -> SegmentWriteFailure {
     do throws(DiskError) { try file.truncate(to: self.byteCount) } catch { return .torn(failure, undoing: error) }
-    self.reservedByteCount = 0
     // The cut has to be synced with what comes next, also if that is in another segment.
     self.syncedByteCount = min(self.syncedByteCount, self.byteCount - 1)
     return .undone(failure)
@@ -203,7 +193,7 @@ struct Segment: Sendable {
 
   /// The file was cut at `position` and synced.
   mutating func noteSyncedCut(to position: Int64) {
-    (self.byteCount, self.syncedByteCount, self.reservedByteCount) = (position, position, 0)
+    (self.byteCount, self.syncedByteCount) = (position, position)
   }
 
   // MARK: Indexes
@@ -376,24 +366,14 @@ struct Segment: Sendable {
     self.sealed = SealedFile(slot: self.log, cache: files.frames)
   }
 
-  /// Makes a segment ready for a life without appends: indexes complete and written, reserved blocks given back.
+  /// Makes a segment ready for a life without appends: indexes complete and written.
   mutating func complete() throws(StorageError) {
     if self.knowsTimes { self.noteTime() }
     try onDisk { () throws(DiskError) in
       try self.offsetIndex.write(evenIfEmpty: true)
       try self.timeIndex.write(evenIfEmpty: true)
       try self.transactionIndex.write()
-      try self.trim()
     }
-  }
-
-  /// Gives blocks that were reserved beyond the end back.
-  mutating func trim() throws(DiskError) {
-    guard self.reservedByteCount > self.byteCount else { return }
-    let file = try self.file()
-    try file.truncate(to: self.byteCount)
-    file.setModificationTime(self.lastTouched.rawValue)
-    self.reservedByteCount = 0
   }
 
   /// Takes over what is known of a segment with the same contents under other names, all of which is durable.

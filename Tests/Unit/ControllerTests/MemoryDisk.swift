@@ -169,7 +169,6 @@ final class MemoryFile: DiskFile {
   func truncate(to byteCount: Int64) throws(DiskError) {
     self.node.content.withLock { $0.written = Array($0.written.prefix(Int(byteCount))) }
   }
-  func reserve(upTo byteCount: Int64) throws(DiskError) {}
   func sync() throws(DiskError) {
     try self.disk.checkSync(self.path)
     self.node.content.withLock { $0.synced = $0.written }

@@ -47,13 +47,6 @@ import Testing
     #expect(self.reason(5000, 100 + Int64(Int32.max), rule: rule) == nil)
     #expect(self.reason(1, 101 + Int64(Int32.max), rule: rule) == .offsetRange)
   }
-
-  @Test func reservationsAreForLogsThatGrow() {
-    #expect(ReservationRule.reservation(endPosition: 1 << 20, reserved: 0, segmentBytes: 1 << 30) == nil)
-    #expect(ReservationRule.reservation(endPosition: 5 << 20, reserved: 0, segmentBytes: 1 << 30) == 21 << 20)
-    #expect(ReservationRule.reservation(endPosition: 21 << 20, reserved: 21 << 20, segmentBytes: 1 << 30) == nil)
-    #expect(ReservationRule.reservation(endPosition: 22 << 20, reserved: 21 << 20, segmentBytes: 24 << 20) == 24 << 20)
-  }
 }
 
 @Suite struct RetentionRuleTests {

@@ -41,7 +41,6 @@ final class TestFile: DiskFile {
     return part.count
   }
   func truncate(to byteCount: Int64) throws(DiskError) {}
-  func reserve(upTo byteCount: Int64) throws(DiskError) {}
   func sync() throws(DiskError) {}
   func syncFileSystem() throws(DiskError) {}
 }

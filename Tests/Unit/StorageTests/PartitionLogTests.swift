@@ -252,7 +252,8 @@ import VirtualWorld
     }
   #endif
 
-  @Test func reservedBlocksAreGivenBackAtARoll() throws {
+  /// `fallocate` can wait for the disk, and holds a lock of the file that the next append needs.
+  @Test func anAppendReservesNoBlocks() throws {
     let directory = TemporaryDirectory()
     let store = try directory.open()
     var log = try PartitionLog.create(
@@ -263,8 +264,6 @@ import VirtualWorld
     var status = stat()
     stat(path, &status)
     #expect(Int(status.st_size) == 6 * batch.readableBytes)
-    try log.roll(now: Timestamp(0))
-    stat(path, &status)
     #expect(Int(status.st_blocks) * 512 <= 6 * batch.readableBytes + 65_536)
     try log.closeCleanly()
   }

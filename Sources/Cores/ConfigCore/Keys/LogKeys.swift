@@ -68,7 +68,7 @@ public final class LogKeys: KeyGroup {
     "log.local.retention.ms", .long, "-2", .atLeast(-2), dynamic: .cluster, kafka: .has,
     "Milliseconds kept on local disk under tiered storage; -2 is the topic's retention.ms.")
   public let preallocate: BrokerKey<Bool> = .init(
-    "log.preallocate", .boolean, "false", dynamic: .cluster, kafka: .has, status: .accepted("space is reserved as a log grows"),
+    "log.preallocate", .boolean, "false", dynamic: .cluster, kafka: .has, status: .accepted("segments grow as they are written"),
     "Whether disk space is preallocated for new segments.")
   public let retentionCheckIntervalMs: BrokerKey<Duration> = .init(
     "log.retention.check.interval.ms", .long, "300000", .atLeast(1), kafka: .has,

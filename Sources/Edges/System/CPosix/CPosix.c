@@ -24,18 +24,6 @@
 #endif
 #include <unistd.h>
 
-int apus_reserve(int fd, int64_t offset, int64_t length) {
-#ifdef __linux__
-  return fallocate(fd, FALLOC_FL_KEEP_SIZE, offset, length);
-#else
-  (void)fd;
-  (void)offset;
-  (void)length;
-  errno = EOPNOTSUPP;
-  return -1;
-#endif
-}
-
 int apus_sync_data(int fd) {
 #ifdef __APPLE__
   // fsync on macOS does not reach the medium; F_FULLFSYNC does.

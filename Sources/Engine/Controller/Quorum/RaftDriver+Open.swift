@@ -21,10 +21,8 @@ extension RaftDriver {
     _ config: RaftConfig, voters: VoterSet, version: KRaftVersion, environment: any Environment, store: LogDirectory,
     broker: BrokerConfig, history: MetadataHistory? = nil, seed: UInt64, listener: any QuorumListener
   ) throws(MetadataLogError) -> (driver: RaftDriver, report: RecoveryReport?) {
-    // Reserving blocks can wait for the disk, and the control thread appends.
     let logConfig = LogConfig(
-      segmentBytes: broker.metadataSegmentBytes, segmentAge: broker.metadataSegmentAge, retentionBytes: nil, retentionAge: nil,
-      reservesAhead: false)
+      segmentBytes: broker.metadataSegmentBytes, segmentAge: broker.metadataSegmentAge, retentionBytes: nil, retentionAge: nil)
     let now = environment.wallClock()
     let directory = store.directory(of: Self.topicPartition)
     let snapshots = SnapshotFiles(disk: environment.disk, directory: directory)

@@ -525,7 +525,6 @@ public final class FaultyFile: DiskFile {
     try self.disk.read(into: buffer, at: position, from: self)
   }
   public func truncate(to byteCount: Int64) throws(DiskError) { try self.disk.truncate(self, to: byteCount) }
-  public func reserve(upTo byteCount: Int64) throws(DiskError) {}
   public func sync() throws(DiskError) { try self.disk.sync(self) }
   public func startWriteback(_ range: Range<Int64>) { self.disk.probe.note(.writeback, self.path) }
   public func syncFileSystem() throws(DiskError) { try self.disk.syncFileSystem(of: self.path) }

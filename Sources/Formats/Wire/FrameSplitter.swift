@@ -152,7 +152,11 @@ public struct FrameSplitter {
     let have = self.input.readableBytes
     if have == 0 {
       if self.holding == .shared { self.release(self.input, to: pool) } else { self.expectsLargeFrame = true }
-      if self.holding == .growing { self.frameBuffers?.giveBack(self.input) }
+      if self.holding == .growing, let frameBuffers = self.frameBuffers {
+        frameBuffers.giveBack(self.input)
+      } else if self.holding == .growing, self.input.storageCapacity == pool.byteCount {
+        pool.giveBack(self.input)
+      }
       self.input = ByteBuffer()
       self.holding = .shared
       return
@@ -203,7 +207,9 @@ public struct FrameSplitter {
     }
     let isLarge = max(total, have) > pool.byteCount / 2
     let capacity = isLarge && !self.savesMemory ? max(have, min(total, max(4 * have, Self.largeBufferByteCountMin))) : have
-    var own = ByteBufferAllocator().buffer(capacity: capacity)
+    // New memory would cost a page fault for every 4 KiB. Clients' requests have at most 1 MiB by default.
+    let fitsPool: Bool = capacity > pool.byteCount / 2 && capacity <= pool.byteCount
+    var own = fitsPool ? pool.take() : ByteBufferAllocator().buffer(capacity: capacity)
     own.writeImmutableBuffer(left)
     if isLarge { own.narrow(to: capacity) }
     self.input = own

@@ -1,7 +1,7 @@
 import NIOCore
 
-/// The read buffers of one event loop, shared by its connections: a connection holds one only while a read is being processed, so
-/// ten thousand idle connections cost no buffers.
+/// The read buffers of one event loop, shared by its connections: a connection holds one only while a read is being processed or a
+/// large frame is arriving, so ten thousand idle connections cost no buffers.
 ///
 /// Confined to its loop.
 public final class ReceiveBuffers {
@@ -23,6 +23,6 @@ public final class ReceiveBuffers {
 
   /// Takes a buffer back that came from `take`. Slices of it may still be alive.
   public func giveBack(_ buffer: ByteBuffer) {
-    if self.spare.count < 2, buffer.storageCapacity >= self.byteCount { self.spare.append(buffer) }
+    if self.spare.count < 4, buffer.storageCapacity >= self.byteCount { self.spare.append(buffer) }
   }
 }

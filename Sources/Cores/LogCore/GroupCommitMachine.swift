@@ -79,7 +79,9 @@ public struct GroupCommitMachine: Sendable {
       (self.isOvertaking, self.hasRequests) = (false, hasRequests)
     case .passEnded(let leaders, let took):
       (self.isRunning, self.isSyncingSegments) = (false, false)
-      if !leaders.isEmpty { self.passTime = (self.passTime * 7 + min(took, .milliseconds(10))) / 8 }
+      // In attoseconds, because `Duration`'s own multiplication and division take hundreds of instructions.
+      let sample: Int128 = min(took, .milliseconds(10)).attoseconds
+      if !leaders.isEmpty { self.passTime = Duration(attoseconds: (self.passTime.attoseconds * 7 + sample) / 8) }
       // Missing a faster sync costs less than the timer does.
       if self.hasRequests, self.passTime >= .milliseconds(1) { self.awaited = leaders.filter { !self.responded.contains($0) } }
       if !self.awaited.isEmpty { return .setTimer(self.passTime / 2, pass: self.passCount) }

@@ -36,7 +36,7 @@ public struct SyncPace: Sendable {
   }
 
   public mutating func noteSync(_ took: Duration) {
-    self.shortest = min(took, self.shortest.map { $0 + $0 / 32 + .microseconds(1) } ?? took)
+    self.shortest = min(took, self.shortest.map { $0 + Duration(attoseconds: $0.attoseconds / 32) + .microseconds(1) } ?? took)
   }
 
   public mutating func note(_ took: Duration, count: Int, wasTogether: Bool) {

@@ -216,7 +216,7 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
       // What was written may have made room for a request that had to wait; nobody else would come back for it.
     } while self.context != nil && (self.source.machine.hasReady || self.front != nil && self.source.machine.canServe)
     self.source.machine.splitter.settle(to: self.loop.buffers)
-    if self.context != nil { self.memory.settle(self.source.machine, of: self) }
+    if self.context != nil { self.memory.settle(self.source, of: self) }
     self.isServing = false
     self.closeIfDone()
     self.loop.endServing()

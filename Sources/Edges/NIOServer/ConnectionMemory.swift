@@ -29,7 +29,11 @@ struct ConnectionMemory {
   }
 
   /// Brings the request budget up to date, after the machine has served what it can.
-  mutating func settle(_ machine: ConnectionMachine, of connection: Connection) {
+  mutating func settle(_ source: ReadBufferSource, of connection: Connection) {
+    // The usual case, which needs no copy of the machine.
+    let byteCount: Int = source.machine.splitter.pendingByteCount + ServerLimits.budgeted(source.machine.retainedByteCount)
+    if byteCount == 0, !self.isWaiting, self.demand == RequestLedger.Demand() { return }
+    let machine: ConnectionMachine = source.machine
     var demand = RequestLedger.Demand()
     if let current = self.demand.reservation, current.slot == machine.nextSlot {
       demand.reservation = current

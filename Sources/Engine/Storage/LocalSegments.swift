@@ -37,10 +37,11 @@ struct LocalSegments: Sendable {
 
   // MARK: The list
 
-  subscript(index: Int) -> Segment { @inline(__always) get { self.all[index] } }
+  /// A getter would copy the segment, and retain all its files.
+  subscript(index: Int) -> Segment { @inline(__always) _read { yield self.all[index] } }
   var count: Int { self.all.count }
   var activeIndex: Int { self.all.count - 1 }
-  var active: Segment { @inline(__always) get { self.all[self.all.count - 1] } }
+  var active: Segment { @inline(__always) _read { yield self.all[self.all.count - 1] } }
   /// Of the first segment. The log may start later.
   var baseOffset: Offset { self.all[0].baseOffset }
 
@@ -192,7 +193,7 @@ struct LocalSegments: Sendable {
     return reason != nil
   }
 
-  /// Writes the indexes of a segment that gets no more appends, and frees its reserved blocks.
+  /// Writes the indexes of a segment that gets no more appends.
   mutating func complete(_ index: Int) throws(StorageError) { try self.all[index].complete() }
 
   /// Completes the segment that `add` has closed. Indexes that cannot be written now stay in memory for the next checkpoint.

@@ -3,7 +3,7 @@ import LogCore
 import Model
 
 /// The part of a flush that blocks: syncs what was written when it was begun.
-public struct FlushTicket: Sendable {
+public final class FlushTicket: Sendable {
   /// A segment's file, and its size when the flush began.
   struct Part: Sendable {
     let baseOffset: Offset
@@ -16,7 +16,7 @@ public struct FlushTicket: Sendable {
   let generation: UInt64
   let directoryVersion: UInt64
   let boundary: Boundary
-  /// Apart from the active segment, so that the usual flush allocates nothing.
+  /// Apart from the active segment, so that the usual flush needs no array.
   let closed: [Part]
   let active: Part?
   let metadataFile: (any DiskFile)?
@@ -28,6 +28,17 @@ public struct FlushTicket: Sendable {
   let isExternal: Bool
   /// Set if a commit to the write-ahead log can replace the sync.
   public let writeAheadCandidate: WriteAheadCandidate?
+
+  fileprivate init(
+    of log: inout PartitionLog, upTo boundary: Boundary, closed: [Part], active: Part?, metadataFile: (any DiskFile)?,
+    writeAheadCandidate: WriteAheadCandidate?
+  ) {
+    (self.endOffset, self.boundary, self.closed, self.active) = (boundary.offset, boundary, closed, active)
+    (self.generation, self.directoryVersion) = (log.gate.generation, log.durability.directoryVersion)
+    (self.metadataFile, self.directories, self.store) = (metadataFile, log.durability.unsyncedDirectories, log.store)
+    (self.mayHaveEntries, self.isExternal) = (log.topicPartition.topic != TopicName.clusterMetadata, log.durability.isExternal)
+    self.writeAheadCandidate = writeAheadCandidate
+  }
 
   /// Blocks: on the sync lane of the log's directory. An error means that the log is to be taken offline, never tried again:
   /// the system has dropped the error, and perhaps the data. Only one for want of a descriptor (`isTransient`) synced nothing: the
@@ -64,9 +75,9 @@ extension PartitionLog {
     var activePart: FlushTicket.Part?
     // By index, because a log can have thousands of segments and each copy retains all their files.
     for index in 0..<self.segments.count where self.segments.all[index].isUnsynced && self.segments.all[index].baseOffset < end {
-      let segment = self.segments[index]
-      let file = try onDisk { () throws(DiskError) in try segment.file() }
-      let part = FlushTicket.Part(baseOffset: segment.baseOffset, byteCount: segment.byteCount, file: file)
+      let (held, slot) = (self.segments[index].unsyncedFile, self.segments[index].log)
+      let file = if let held { held } else { try onDisk { () throws(DiskError) in try slot.open() } }
+      let part = FlushTicket.Part(baseOffset: self.segments[index].baseOffset, byteCount: self.segments[index].byteCount, file: file)
       if index == self.segments.activeIndex { activePart = part } else { closed.append(part) }
     }
     var metadataFile: (any DiskFile)?
@@ -74,7 +85,10 @@ extension PartitionLog {
       let path = self.directory + "/" + LogFileName.partitionMetadata
       metadataFile = try onDisk { () throws(DiskError) in try self.store.disk.open(path, .readWrite) }
     }
-    let active = self.segments.active
+    let active = (
+      baseOffset: self.segments.active.baseOffset, byteCount: self.segments.active.byteCount,
+      syncedByteCount: self.segments.active.syncedByteCount
+    )
     let boundary = Boundary(offset: end, segmentBaseOffset: active.baseOffset, position: sealedOnly ? 0 : active.byteCount)
     var candidate: WriteAheadCandidate?
     if !sealedOnly, let topicID = self.durability.writeAheadTopicID, let activePart, closed.isEmpty, metadataFile == nil,
@@ -82,14 +96,11 @@ extension PartitionLog {
     {
       candidate = WriteAheadCandidate(
         partition: self.topicPartition, topicID: topicID, segmentBaseOffset: active.baseOffset, position: active.syncedByteCount,
-        byteCount: Int(active.byteCount - active.syncedByteCount), endOffset: end, file: activePart.file, tail: active.tail,
+        byteCount: Int(active.byteCount - active.syncedByteCount), endOffset: end, file: activePart.file, tail: self.segments.active.tail,
         gate: self.gate, generation: self.gate.generation)
     }
     return FlushTicket(
-      endOffset: end, generation: self.gate.generation, directoryVersion: self.durability.directoryVersion, boundary: boundary,
-      closed: closed, active: activePart, metadataFile: metadataFile, directories: self.durability.unsyncedDirectories, store: self.store,
-      mayHaveEntries: self.topicPartition.topic != TopicName.clusterMetadata, isExternal: self.durability.isExternal,
-      writeAheadCandidate: candidate)
+      of: &self, upTo: boundary, closed: closed, active: activePart, metadataFile: metadataFile, writeAheadCandidate: candidate)
   }
 
   /// The bytes that the next flush would copy to the write-ahead log; nil if it has to sync files.

@@ -23,11 +23,7 @@ extension Duration {
   public var wholeNanoseconds: Int64 {
     // Up to nine seconds there is no need for 128-bit division.
     if let attoseconds = Int64(exactly: self.attoseconds) { return attoseconds / 1_000_000_000 }
-    let (seconds, attoseconds) = self.components
-    let (scaled, overflow) = seconds.multipliedReportingOverflow(by: 1_000_000_000)
-    if overflow { return seconds < 0 ? .min : .max }
-    let (sum, carry) = scaled.addingReportingOverflow(attoseconds / 1_000_000_000)
-    return carry ? (seconds < 0 ? .min : .max) : sum
+    return Int64(clamping: self.attoseconds / 1_000_000_000)
   }
   /// The duration in whole milliseconds, rounded towards zero.
   public var wholeMilliseconds: Int64 { self.wholeNanoseconds / 1_000_000 }

@@ -100,13 +100,13 @@ final class TopicCreator: Sendable {
     answer: @escaping @Sendable (Result<CreateTopicsResponse, ApiError>) -> Void
   ) {
     let timeout = Duration.milliseconds(Int64(request.timeoutMs))
-    guard var context = client else {
+    guard let context = client else {
       return self.controllerClient.askController(
         request, timeout: timeout, isUndecided: { $0.topics.contains { $0.errorCode == .notController } }, answer: answer)
     }
     let version = CreateTopicsRequest.supportedVersions.upperBound
-    context.header = RequestHeader(.createTopics, version: version, correlationId: 0, clientId: context.clientID)
-    self.forwarding.forward(part: request, of: context, timeout: timeout, answer: answer)
+    let header = RequestHeader(.createTopics, version: version, correlationId: 0, clientId: context.clientID)
+    self.forwarding.forward(part: request, of: context.with(header: header), timeout: timeout, answer: answer)
   }
 
   private static var autoCreationTimeoutMs: Int32 { 10_000 }

@@ -338,8 +338,8 @@ final class FollowerSession: Expirable {
       for slot in state.held where state.slots[slot]?.isDirty == false { if let look = self.take(slot, &state) { batch.append(look) } }
       // A slot that was forgotten and used again is listed twice.
       for slot in state.dirty where state.slots[slot]?.isDirty == true { if let look = self.take(slot, &state) { batch.append(look) } }
-      state.held.removeAll(keepingCapacity: true)
-      state.dirty.removeAll(keepingCapacity: true)
+      if !state.held.isEmpty { state.held.removeAll(keepingCapacity: true) }
+      if !state.dirty.isEmpty { state.dirty.removeAll(keepingCapacity: true) }
       return (batch, request)
     }
   }
@@ -509,14 +509,20 @@ final class FollowerSession: Expirable {
         state.request = nil
         // Partitions that got no records in a full response come first in the next.
         if request.isFull { for (look, read) in zip(looks, reads) where read.byteCount == 0 { state.told.append(look.slot) } }
-        for (look, read) in zip(looks, reads) {
-          state.told.append(look.slot)
-          if let end = read.readRange?.upperBound { state.window?.sent(look.slot, upTo: end, byteCount: read.byteCount) }
+        // By index, because both are large to copy.
+        for index in looks.indices {
+          let slot: Int = looks[index].slot
+          state.told.append(slot)
+          if let end = reads[index].readRange?.upperBound { state.window?.sent(slot, upTo: end, byteCount: reads[index].byteCount) }
+          if reads[index].error != .none {
+            // Whoever refused it did not count its position, and the follower need not say it again: by its next request this broker may
+            // lead.
+            state.slots[slot]?.isPosition = true
+          } else if looks[index].isNew {
+            state.slots[slot]?.isNew = false
+          }
         }
         if isEnough { state.delayed.noteRecordsSent() }
-        // Whoever refused it did not count its position, and the follower need not say it again: by its next request this broker may lead.
-        for (look, read) in zip(looks, reads) where read.error != .none { state.slots[look.slot]?.isPosition = true }
-        for (look, read) in zip(looks, reads) where read.error == .none && look.isNew { state.slots[look.slot]?.isNew = false }
         return .answer(request, state.window.map { $0.isFull ? Window.full : .open } ?? .absent)
       }
       if !state.dirty.isEmpty { return .goOn }

@@ -27,8 +27,7 @@ final class ProduceApi: Sendable {
     guard let access = context.access else { return self.serve(context, request) }
     if context.isFromBroker(for: "handover") || context.isFromBroker(for: "dead-letters") {
       // The broker that handed the request over has authorized it as its client. One that sends dead letters has checked their topic.
-      var authorized = context
-      authorized.access = nil
+      let authorized = RequestContext(header: context.header, client: context.client, reply: context.reply, byteCount: context.byteCount)
       return self.serve(authorized, request)
     }
     guard Self.hasTransactionalBatch(request), request.transactionalId.map({ access.allows(.write, .transactionalID, $0) }) != true else {

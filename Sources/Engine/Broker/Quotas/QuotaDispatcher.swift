@@ -29,7 +29,7 @@ enum QuotaDispatcher {
     var charged = context
     if throttle > .zero || usage != nil && route.key != .produce {
       let sink = ThrottledReply(context, key: route.key, throttle: throttle, usage: usage, node: node)
-      charged.reply = Reply(sink: sink, slot: context.reply.slot)
+      charged = context.with(reply: Reply(sink: sink, slot: context.reply.slot))
     }
     defer {
       if let time {

@@ -23,7 +23,9 @@ final class ReplicaFetcher: Expirable {
     var appendingCount: Int = 0
     /// Nil while the leader's address is not known.
     var peer: Peer?
-    var place: LeaderPlace?
+    var place: LeaderPlace? { didSet { self.hasPlace = self.place != nil } }
+    /// Every step asks, and a comparison of `place` would copy it.
+    var hasPlace: Bool = false
     /// For as long as partitions ask there where the leader's logs begin and end.
     var offsetPeers: [LeaderPlace: (peer: Peer, userCount: Int)] = [:]
     var brokerEpoch: BrokerEpoch
@@ -193,7 +195,8 @@ final class ReplicaFetcher: Expirable {
   }
 
   /// There is somewhere to send to, and somebody to send as.
-  private static func canSend(_ state: State) -> Bool { state.place != nil && state.brokerEpoch != .unknown }
+  @inline(__always)
+  private static func canSend(_ state: State) -> Bool { state.hasPlace && state.brokerEpoch != .unknown }
 
   private func handle(_ input: Machine.Input, _ state: inout State) {
     switch input {
@@ -202,6 +205,7 @@ final class ReplicaFetcher: Expirable {
     default: break
     }
     state.machine.handle(input, now: self.environment.now(), into: &state.effects)
+    if state.effects.isEmpty { return }
     defer { state.effects.removeAll(keepingCapacity: true) }
     for effect in state.effects {
       switch effect {

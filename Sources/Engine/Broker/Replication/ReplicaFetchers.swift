@@ -88,7 +88,8 @@ final class ReplicaFetchers: Sendable {
         let (known, count) = (state.places[partition.key], self.fetchersPerLeader.load(ordering: .relaxed))
         let place = known.flatMap { $0.place.leader == leader && $0.count == count ? $0.place : nil } ?? Self.assign(leader, count, &state)
         let old = known.flatMap { $0.place == place ? nil : state.fetchers[$0.place] }
-        state.places[partition.key] = (place, ObjectIdentifier(partition), count)
+        let entry = (place, ObjectIdentifier(partition), count)
+        if known.map({ $0 != entry }) ?? true { state.places[partition.key] = entry }
         return (self.fetcher(at: place, &state), old, state.turns > 0)
       }
       old?.remove(partition.key)

@@ -5,15 +5,24 @@ import NIOCore
 import Storage
 import Wire
 
-/// One request on its way to an answer.
-struct RequestContext: Sendable {
-  var header: RequestHeader
-  var client: ClientContext
-  var reply: Reply
+/// One request on its way to an answer. A class, because it is passed on often and has a dozen references.
+final class RequestContext: Sendable {
+  let header: RequestHeader
+  let client: ClientContext
+  let reply: Reply
   /// The request in bytes, without its length prefix.
-  var byteCount: Int
+  let byteCount: Int
   /// Nil without an authorizer, and for this node's own requests.
-  var access: RequestAccess?
+  let access: RequestAccess?
+
+  init(header: RequestHeader, client: ClientContext, reply: Reply, byteCount: Int, access: RequestAccess? = nil) {
+    (self.header, self.client, self.reply, self.byteCount, self.access) = (header, client, reply, byteCount, access)
+  }
+
+  func with(header: RequestHeader? = nil, reply: Reply? = nil) -> RequestContext {
+    RequestContext(
+      header: header ?? self.header, client: self.client, reply: reply ?? self.reply, byteCount: self.byteCount, access: self.access)
+  }
 
   var version: Int16 { self.header.apiVersion }
   var clientID: String? { self.header.clientId }

@@ -29,11 +29,12 @@ final class RequestRouter: Sendable {
     reader.decodedByteCountMax = self.node.config.decodedRequestBytesMax
     let header: RequestHeader
     do { header = try RequestHeader(from: &reader) } catch { return self.rejector.refuseHeader(from: client, error, reply: reply) }
-    var context = RequestContext(header: header, client: client, reply: reply, byteCount: frame.readableBytes)
     guard let route = self.routes[header.apiKey], route.isServed(on: client.role), route.versions.contains(header.apiVersion) else {
-      return self.handleUnserved(context, reader)
+      return self.handleUnserved(RequestContext(header: header, client: client, reply: reply, byteCount: frame.readableBytes), reader)
     }
-    context.access = self.node.authorization.access(for: client, api: route.key, clientID: header.clientId)
+    let context = RequestContext(
+      header: header, client: client, reply: reply, byteCount: frame.readableBytes,
+      access: self.node.authorization.access(for: client, api: route.key, clientID: header.clientId))
     do throws(WireError) { try dispatch(route, context, reader) } catch {
       self.rejector.refuse(context, "\(route.key.name) v\(header.apiVersion): \(error)")
     }

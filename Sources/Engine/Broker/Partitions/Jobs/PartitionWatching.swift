@@ -52,7 +52,7 @@ struct PartitionWatching: Sendable {
 
   /// `inout` avoids a copy of the state.
   private func view(_ state: inout Partition.State) -> ConsumerView {
-    let phase: FollowerPhase = state.replica.follower?.phase ?? .idle
+    let phase: FollowerPhase = state.replica.followerPhase
     return ConsumerView(
       highWatermark: state.highWatermark, lastStableOffset: state.replica.leader.lastStableOffset,
       logStartOffset: self.partition.environment.makes(.overlooksLogStartChanges) ? .zero : state.log.logStartOffset,

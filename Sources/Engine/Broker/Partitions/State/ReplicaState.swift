@@ -18,20 +18,12 @@ enum PartitionRole: Hashable, Sendable {
 /// ```
 /// A replica starts as a follower. `leader` exists in both roles: a follower's has resigned, rejects requests and knows who leads instead.
 struct ReplicaState<Token: Equatable & Sendable>: Sendable {
-  /// The role, with what exists only in it.
-  private enum Role: Sendable {
-    case leader
-    case follower(Following)
-  }
-
-  private struct Following: Sendable {
-    var machine: FollowerMachine
-    /// What a lane is to cut off the log.
-    var pendingCut: LogCut?
-  }
-
-  private var current: Role
-  /// Not a payload of the role: produce requests read it, and each read would copy it.
+  // Not the payloads of an enum: each use would copy a machine.
+  private(set) var role: PartitionRole = .follower
+  /// Stopped and unused while the replica leads.
+  private var following: FollowerMachine
+  /// What a lane is to cut off a follower's log.
+  private var pendingCut: LogCut?
   private(set) var leader: LeaderMachine<Token>
   /// How often the replica has gone from leader to follower. What it wrote as a leader before may be gone since.
   private(set) var followings: UInt64 = 0
@@ -46,7 +38,7 @@ struct ReplicaState<Token: Equatable & Sendable>: Sendable {
 
   init(follower: FollowerMachine, resignedLeader: LeaderMachine<Token>) {
     invariant(resignedLeader.resignation != nil, "a follower's leader machine has not resigned")
-    self.current = .follower(Following(machine: follower))
+    self.following = follower
     self.leader = resignedLeader
   }
 
@@ -54,67 +46,45 @@ struct ReplicaState<Token: Equatable & Sendable>: Sendable {
 
   // Those that every request uses are inlined: a call may copy both machines.
 
-  @inline(__always)
-  var role: PartitionRole {
-    switch self.current {
-    case .leader: .leader
-    case .follower: .follower
-    }
-  }
-
   /// Nil in any other role. A copy that is held while the follower handles an input makes it copy its waiters.
   @inline(__always)
-  var follower: FollowerMachine? {
-    switch self.current {
-    case .leader: nil
-    case .follower(let following): following.machine
-    }
-  }
+  var follower: FollowerMachine? { self.role == .follower ? self.following : nil }
+
+  @inline(__always)
+  var followerPhase: FollowerPhase { self.role == .follower ? self.following.phase : .idle }
 
   /// Leads, and has not resigned.
+  @inline(__always)
   var isActiveLeader: Bool { self.role == .leader && self.leader.resignation == nil }
 
   /// Up to where this replica may show the log to consumers.
   @inline(__always)
-  var highWatermark: Offset {
-    switch self.current {
-    case .leader: self.leader.highWatermark
-    case .follower(let following): following.machine.log.highWatermark
-    }
-  }
+  var highWatermark: Offset { self.role == .leader ? self.leader.highWatermark : self.following.log.highWatermark }
 
-  var epoch: LeaderEpoch {
-    switch self.current {
-    case .leader: self.leader.epoch
-    case .follower(let following): following.machine.epoch
-    }
-  }
+  @inline(__always)
+  var epoch: LeaderEpoch { self.role == .leader ? self.leader.epoch : self.following.epoch }
 
   /// Who leads instead of this broker, as far as the replica has heard (KIP-951).
   var successor: LeaderHint? {
-    switch self.current {
-    case .leader: self.leader.successor
-    case .follower(let following):
-      following.machine.leader == .none ? nil : LeaderHint(node: following.machine.leader, epoch: following.machine.epoch)
-    }
+    if self.role == .leader { return self.leader.successor }
+    return self.following.leader == .none ? nil : LeaderHint(node: self.following.leader, epoch: self.following.epoch)
   }
 
   /// The log's disk failed: there is no way back into service.
   @inline(__always)
-  var hasFailed: Bool { self.leader.resignation == .kafkaStorageError || self.follower?.phase == .failed }
+  var hasFailed: Bool { self.leader.resignation == .kafkaStorageError || self.followerPhase == .failed }
 
   // MARK: Changing the role
 
   /// Drops the follower, which the caller has stopped, and any cut that it asked for.
   mutating func becomeLeader(_ leader: LeaderMachine<Token>) {
     invariant(self.role == .follower && !self.isClosing, "only an open follower becomes the leader")
-    self.current = .leader
-    self.leader = leader
+    (self.role, self.leader, self.pendingCut) = (.leader, leader, nil)
   }
 
   mutating func becomeFollower(_ follower: FollowerMachine) {
     invariant(self.role == .leader && self.leader.resignation != nil, "only a leader that has resigned becomes a follower")
-    self.current = .follower(Following(machine: follower))
+    (self.role, self.following) = (.follower, follower)
     self.followings += 1
   }
 
@@ -122,7 +92,7 @@ struct ReplicaState<Token: Equatable & Sendable>: Sendable {
   mutating func follow(_ registration: PartitionRegistration) {
     self.isInSync = registration.inSyncReplicas.contains(self.leader.node)
     // A new leader says again what is to be cut.
-    self.updateFollowing { if registration.leaderEpoch > $0.machine.epoch { $0.pendingCut = nil } }
+    if registration.leaderEpoch > self.following.epoch { self.pendingCut = nil }
   }
 
   mutating func noteReplicas(areAllInSync: Bool) { self.areAllInSync = areAllInSync }
@@ -130,7 +100,7 @@ struct ReplicaState<Token: Equatable & Sendable>: Sendable {
 
   /// The replica's service ends. Comes before the machines hear of it, since the leader then drops its proposal.
   mutating func end(proposalLifetime: Duration, now: @autoclosure () -> Instant) {
-    self.updateFollowing { $0.pendingCut = nil }
+    self.pendingCut = nil
     let proposalEnd = self.leader.hasProposed ? now() + proposalLifetime : self.ending?.proposalEnd
     self.ending = PartitionEnding(partitionEpoch: self.leader.partitionEpoch, proposalEnd: proposalEnd)
   }
@@ -147,24 +117,11 @@ struct ReplicaState<Token: Equatable & Sendable>: Sendable {
 
   /// Does nothing in any other role.
   mutating func handle(_ input: FollowerMachine.Input, now: Instant, into effects: inout [FollowerMachine.Effect]) {
-    self.updateFollowing { $0.machine.handle(input, now: now, into: &effects) }
+    if self.role == .follower { self.following.handle(input, now: now, into: &effects) }
   }
 
   /// Replaces an earlier cut that no lane has taken.
-  mutating func requestCut(_ cut: LogCut) { self.updateFollowing { $0.pendingCut = cut } }
+  mutating func requestCut(_ cut: LogCut) { if self.role == .follower { self.pendingCut = cut } }
 
-  mutating func takeCut() -> LogCut? {
-    var cut: LogCut?
-    self.updateFollowing { cut = $0.pendingCut.take() }
-    return cut
-  }
-
-  @inline(__always)
-  private mutating func updateFollowing(_ update: (inout Following) -> Void) {
-    guard case .follower(var following) = self.current else { return }
-    // Moved out and back, so that the waiters are not copied.
-    self.current = .leader
-    update(&following)
-    self.current = .follower(following)
-  }
+  mutating func takeCut() -> LogCut? { self.pendingCut.take() }
 }

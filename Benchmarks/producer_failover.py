@@ -375,7 +375,7 @@ def write_markdown(path, options, results):
         f"{layout}, {options.partitions} partitions, and {options.other_partitions} idle partitions in other topics.",
         f"A {library} producer writes to each partition every {options.interval:g} ms, with {settings}.", "",
         "Times are write pauses in milliseconds: the longest gap between two acknowledgements of one partition in one round.",
-        "`none` is the baseline without a fault. `Docs/benchmarks.md` explains the faults and the columns.", "",
+        "`none` is the baseline without a fault. `Benchmarks/README.md` explains the faults and the columns.", "",
         "| fault | rounds | p50 | p99 | max | retried | recovery p50 | p99 | max | retried | acknowledged and verified |",
         "|---|---|---|---|---|---|---|---|---|---|---|",
     ]

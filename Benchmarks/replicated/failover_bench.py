@@ -1,4 +1,4 @@
-"""Measures how long unmodified clients pause when a broker fails, and audits their records. Docs/benchmarks.md has the method.
+"""Measures how long unmodified clients pause when a broker fails, and audits their records. Benchmarks/README.md has the method.
 
 Exits with 1 if an acknowledged record is lost, a consumer skips a record, or an idempotent producer's records are duplicated or reordered.
 """

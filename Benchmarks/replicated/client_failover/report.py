@@ -76,7 +76,7 @@ def write_report(directory: Path) -> Path:
         "`>` marks a client that was still waiting when the round ended. `none` is the pause without a fault.",
         "A cell also counts lost, duplicated and reordered records, if there were any. `raw` is the cluster without a client library.",
         "Without idempotence, producers may duplicate and reorder records, and aiokafka defaults to `acks=1`, which may lose them.",
-        "`Docs/benchmarks.md` explains the faults, the clients and their settings.",
+        "`Benchmarks/README.md` explains the faults, the clients and their settings.",
         "",
         *table(systems),
     ]

@@ -3,7 +3,7 @@
 import os
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
@@ -66,9 +66,15 @@ def wait_for_brokers(bootstrap: str, count: int) -> None:
 
 @contextmanager
 def kafka_cluster(
-    home: Path, directory: Path, count: int, *, wrappers: dict[int, list[str]] | None = None, may_suspend: bool = True
+    home: Path,
+    directory: Path,
+    count: int,
+    *,
+    wrappers: dict[int, list[str]] | None = None,
+    may_suspend: bool = True,
+    configure: Callable[[dict[str, object]], None] | None = None,
 ) -> Iterator[tuple[str, list[int]]]:
-    """Yields the bootstrap addresses and the process ids. `wrappers` has command prefixes by node."""
+    """Yields the bootstrap addresses and the process ids. `wrappers` has command prefixes by node. `configure` edits a node's settings."""
     ports = {node: free_ports(2) for node in range(1, count + 1)}
     cluster_id = storage_tool(home, directory, "random-uuid").split()[-1]
     with ExitStack() as stack:
@@ -83,6 +89,8 @@ def kafka_cluster(
             if may_suspend:
                 # The nodes are suspended between their turns, which must not fence a broker or start an election.
                 settings |= {"broker.session.timeout.ms": DAY_MS, "controller.quorum.fetch.timeout.ms": DAY_MS}
+            if configure:
+                configure(settings)
             config = directory / f"node-{node}.properties"
             write_properties(config, settings)
             storage_tool(home, directory, "format", "--cluster-id", cluster_id, "--config", str(config))

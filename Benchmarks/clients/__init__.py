@@ -1,0 +1,1 @@
+"""Apus and Apache Kafka under Java and librdkafka clients at their defaults."""

@@ -128,10 +128,9 @@ public struct RecordBatchValidator: Hashable, Sendable {
   private static func check(
     _ records: UnsafeRawBufferPointer, _ scan: consuming RecordScan, _ schemas: SchemaIDCheck.Rules?
   ) throws(BatchRefusal) -> Timestamp {
+    if let schemas { return try SchemaIDCheck.run(schemas, on: records, scan) }
     try scan.read(records)
-    let largest: Timestamp = try scan.finish()
-    if let schemas { try SchemaIDCheck.run(schemas, on: records) }
-    return largest
+    return try scan.finish()
   }
 
   private func scan(_ header: BatchHeader, now: Timestamp) -> RecordScan {

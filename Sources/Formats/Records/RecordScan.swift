@@ -5,7 +5,7 @@ import Model
 /// Looks at every record of a produced batch, in one piece or in as many as they come in, and keeps none of them.
 struct RecordScan {
   private let baseTimestamp: Int64
-  private let recordCount: Int
+  let recordCount: Int
   private let accepted: ClosedRange<Int64>
   private let needsKeys: Bool
 
@@ -27,11 +27,16 @@ struct RecordScan {
   }
 
   /// Looks at the next bytes. Throws at the first that are no record of the batch; a record that the topic does not take is noted.
-  mutating func read(_ bytes: UnsafeRawBufferPointer) throws(BatchRefusal) {
+  mutating func read(_ bytes: UnsafeRawBufferPointer) throws(BatchRefusal) { try self.read(bytes) { _ in } }
+
+  /// Also shows `visit` those records that are plain.
+  @inline(__always)
+  mutating func read(_ bytes: UnsafeRawBufferPointer, visit: (PlainRecord) -> Void) throws(BatchRefusal) {
     var position = 0
     if self.split != nil { try self.readSplit(bytes, at: &position) }
     while self.count < self.recordCount, position < bytes.count {
       if let plain = PlainRecord(bytes, at: position) {
+        visit(plain)
         position = plain.end
         try self.note(Int64(plain.timestampDelta), Int32(truncatingIfNeeded: plain.offsetDelta), hasKey: plain.hasKey)
         continue

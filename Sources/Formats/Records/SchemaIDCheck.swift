@@ -24,6 +24,27 @@ public struct SchemaIDCheck {
   private var refusedCount: Int = 0
   private var lacksID: Bool = false
 
+  /// Scans the records, and returns the largest timestamp. If they all repeat the first one's IDs, they are read only once.
+  static func run(_ rules: Rules, on bytes: UnsafeRawBufferPointer, _ scan: consuming RecordScan) throws(BatchRefusal) -> Timestamp {
+    let first: PlainRecord? = PlainRecord(bytes, at: 0)
+    func id(_ range: Range<Int>?) -> UInt64 {
+      guard let range, range.count >= 5, bytes[range.lowerBound] == 0 else { return .max }
+      return Self.prefix(bytes, at: range.lowerBound)
+    }
+    let (key, value): (UInt64, UInt64) = (id(first?.keyRange), id(first?.valueRange))
+    let (checksKeys, checksValues): (Bool, Bool) = (rules.key != nil, rules.value != nil)
+    var sameCount: Int = 0
+    try scan.read(bytes) {
+      if !checksKeys || Self.repeats(key, $0.keyRange, bytes), !checksValues || Self.repeats(value, $0.valueRange, bytes) {
+        sameCount &+= 1
+      }
+    }
+    let largest: Timestamp = try scan.finish()
+    if let first, sameCount == scan.recordCount, (try? Self.run(rules, on: .init(rebasing: bytes[..<first.end]))) != nil { return largest }
+    try Self.run(rules, on: bytes)
+    return largest
+  }
+
   /// The records must be well-formed.
   static func run(_ rules: Rules, on bytes: UnsafeRawBufferPointer) throws(BatchRefusal) {
     var check: SchemaIDCheck = SchemaIDCheck(rules: rules)

@@ -2,12 +2,14 @@
 
 import re
 from collections import Counter
+from itertools import pairwise
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = sorted(str(path.relative_to(ROOT)) for pattern in ["*.md", "Docs/**/*.md"] for path in ROOT.glob(pattern))
 FENCE = re.compile(r"^ *```([^\n]*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 INLINE_CODE = re.compile(r"`([^`]+)`")
+SEPARATOR = "--- next block of the page ---"
 
 
 def read(page: str | Path) -> str:
@@ -45,3 +47,24 @@ def anchors(page: Path) -> set[str]:
     headings = re.findall(r"^#+ (.+)$", FENCE.sub("", read(page)), re.MULTILINE)
     slugs = Counter(re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings)
     return {f"{slug}-{number}" if number else slug for slug, count in slugs.items() for number in range(count)}
+
+
+def script(page: str, marker: str) -> str:
+    """The blocks with this marker as one shell script, which prints a separator between them for `check_output`."""
+    return f"echo '{SEPARATOR}'\n".join(blocks(page, marker))
+
+
+def check_output(page: str, marker: str, output: str) -> None:
+    """Each line of an `output` block must be among those that the block before it printed, in order.
+
+    `...` matches any text, and the width of table columns is ignored.
+    """
+    printed = iter(output.split(SEPARATOR))
+    for (kind, commands), (next_kind, expected) in pairwise([*FENCE.findall(read(page)), ("", "")]):
+        if kind != marker:
+            continue
+        text = next(printed)
+        lines = (" ".join(line.split()) for line in text.splitlines())
+        for wanted in expected.splitlines() if next_kind == "output" else []:
+            pattern = ".*".join(map(re.escape, " ".join(wanted.split()).split("...")))
+            assert any(re.fullmatch(pattern, line) for line in lines), f"{page}:\n{commands}did not print {wanted!r}, but:\n{text}"

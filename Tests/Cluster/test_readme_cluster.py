@@ -1,4 +1,4 @@
-"""Runs the manual's `sh cluster` blocks, each page against a new `make cluster`."""
+"""Runs the manual's `sh cluster` blocks, each page against a new `make cluster`, and the tutorial."""
 
 import os
 import re
@@ -8,7 +8,8 @@ import subprocess
 import pytest
 
 from Harness.apus_process import BINARY, ROOT
-from manual import PAGES, blocks
+from manual import PAGES, blocks, check_output, script
+from tutorial import follow_tutorial
 
 SCRIPT = ROOT / "Tests/Cluster/three.sh"
 
@@ -22,7 +23,7 @@ def run_page(page, directory):
             socket.create_server(("127.0.0.1", port)).close()
         except OSError:
             pytest.skip(f"port {port} of the cluster is in use")
-    text = "".join(blocks(page, "sh cluster"))
+    text = script(page, "sh cluster")
     if not text.startswith("make cluster"):
         text = "make cluster\n" + text
     # The same script, but with the binary that is tested.
@@ -39,7 +40,12 @@ def run_page(page, directory):
     finally:
         subprocess.run([SCRIPT, "down"], cwd=directory, env=environment, timeout=120)
     assert done.returncode == 0, f"{done.stdout}\n{done.stderr}"
+    check_output(page, "sh cluster", done.stdout)
     return done.stdout
+
+
+def test_the_tutorial(tmp_path):
+    follow_tutorial(BINARY, tmp_path)
 
 
 def test_the_cluster_of_the_readme(tmp_path):

@@ -9,13 +9,13 @@ from types import SimpleNamespace
 import pytest
 
 from Harness.apus_process import BINARY, ROOT
-from Harness.cluster import Cluster
-from manual import PAGES, anchors, blocks, code, links, read
+from Harness.cluster import Cluster, free_ports
 from Harness.raw import Connection, api_versions
+from manual import PAGES, anchors, blocks, check_output, code, links, read, script
 
 GENERATED = {"Docs/cli.md", "Docs/configuration.md"}
 # The broker for these pages has the page's first `properties` block, with these changes.
-CONFIGURED = {"Docs/security/acls.md": {"super.users": "User:ANONYMOUS"}, "Docs/security/sasl.md": {}}
+CONFIGURED = {"Docs/kafka-metrics.md": {}, "Docs/security/acls.md": {"super.users": "User:ANONYMOUS"}, "Docs/security/sasl.md": {}}
 
 
 def test_demo():
@@ -37,6 +37,9 @@ def test_commands_of(document, start, tmp_path):
     settings = {"offsets.topic.replication.factor": "1", "http.listener": ""}
     if document in CONFIGURED:
         settings |= dict(line.split("=", 1) for line in blocks(document, "properties")[0].splitlines()) | CONFIGURED[document]
+    commands = script(document, "sh")
+    if "127.0.0.1:9644" in commands:
+        settings["http.listener"] = f"127.0.0.1:{free_ports(1)[0]}"
     running = start(settings=settings)
     environment = {
         **os.environ,
@@ -44,17 +47,19 @@ def test_commands_of(document, start, tmp_path):
         "APUS_CONTEXTS": str(tmp_path / "contexts.json"),
         "PATH": f"{BINARY.parent}:{os.environ['PATH']}",
     }
-    script = "".join(blocks(document, "sh")).replace("127.0.0.1:9092", running.address)
+    commands = commands.replace("127.0.0.1:9092", running.address).replace("127.0.0.1:9644", settings["http.listener"])
     done = subprocess.run(
-        ["bash", "-euxo", "pipefail", "-c", script], cwd=ROOT, env=environment, capture_output=True, text=True, timeout=240
+        ["bash", "-euxo", "pipefail", "-c", commands], cwd=ROOT, env=environment, capture_output=True, text=True, timeout=240
     )
     assert done.returncode == 0, f"{done.stdout}\n{done.stderr}"
+    check_output(document, "sh", done.stdout)
 
 
 def test_examples_are_marked_so_that_they_run():
     assert blocks("Docs/usage.md", "sh") and blocks("Docs/operations.md", "sh cluster")
+    own_markers = {"Docs/procedures.md": {"```sh procedure"}, "Docs/tutorial.md": {"```sh tutorial"}}
     for page in PAGES:
-        markers = {"```sh procedure"} if page == "Docs/procedures.md" else {"```sh", "```sh cluster"}
+        markers = own_markers.get(page, {"```sh", "```sh cluster"})
         assert set(re.findall(r"^ *(```(?:sh|bash).*)", read(page), re.MULTILINE)) <= markers, page
 
 

@@ -8,6 +8,7 @@ import pytest
 
 from Harness.apus_process import ROOT
 from installation import PLAIN_ENVIRONMENT, VERSION, check_file_survives_leader_kill, make, run
+from tutorial import follow_tutorial
 
 # Copying the executables delays the fsync calls of other clusters, and the README's cluster has fixed ports.
 pytestmark = pytest.mark.serial
@@ -36,6 +37,10 @@ def test_the_name_and_the_programs_have_the_version_of_the_source(tree):
 
 def test_a_file_survives_the_leader(tree, tmp_path):
     check_file_survives_leader_kill(tree / "bin/apus", tmp_path)
+
+
+def test_the_tutorial(tree, tmp_path):
+    follow_tutorial(tree / "bin/apus", tmp_path)
 
 
 def test_stopping_in_another_directory_says_that_nothing_was_stopped(tree, tmp_path):

@@ -117,6 +117,7 @@ def test_a_client_changes_brokers_and_its_text_stays_text(cluster, tools):
     wait_until(lambda: samples("".join(metrics(cluster)), "apus_client_metric_total", metric="x.*") == [2, 2], "both pushes", 10)
     assert "\x1b" not in cluster.apus("telemetry", "clients").stdout
     texts = metrics(cluster)
+    assert "\x1b" not in texts[0] and r"7\\u{1B}[2J" in texts[0]
     assert samples(texts[0], "apus_ready") == [1]
     assert subprocess.run([f"{tools}/promtool", "check", "metrics"], input=texts[0], text=True, check=False).returncode == 0
     documented = set(re.findall(r"`(apus_client_\w+)`", (ROOT / "Docs/client-telemetry.md").read_text()))

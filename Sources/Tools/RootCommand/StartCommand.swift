@@ -42,7 +42,7 @@ struct StartCommand: ParsableCommand {
     do throws(StartError) {
       try self.node.runner.serve(until: signals, console: LazyConsoleAnswers.self)
     } catch {
-      for line in error.message.split(separator: "\n") { Process.write("apus start: \(line)\n", to: 2) }
+      for line in error.message.split(separator: "\n") { StandardError.line("apus start: \(line)") }
       throw ExitCode(error.cause.rawValue)
     }
   }

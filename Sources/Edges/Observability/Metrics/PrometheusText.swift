@@ -71,15 +71,20 @@ public enum PrometheusText {
       text.withUTF8 { self.bytes.append(contentsOf: $0) }
     }
 
+    /// The format has no escape for control characters, so the value itself holds a visible one, such as `\u{1B}`.
     private mutating func appendEscaped(_ text: String, quotes: Bool) {
-      let (backslash, newline, quote) = (UInt8(ascii: "\\"), UInt8(ascii: "\n"), UInt8(ascii: "\""))
-      func isSpecial(_ byte: UInt8) -> Bool { byte == backslash || byte == newline || (quotes && byte == quote) }
+      func isSpecial(_ byte: UInt8) -> Bool { byte < 0x20 || byte >= 0x7F || byte == UInt8(ascii: "\\") || byte == UInt8(ascii: "\"") }
       var text = text
-      text.withUTF8 { utf8 in
-        guard utf8.contains(where: isSpecial) else { return self.bytes.append(contentsOf: utf8) }
-        for byte in utf8 {
-          if isSpecial(byte) { self.bytes.append(backslash) }
-          self.bytes.append(byte == newline ? UInt8(ascii: "n") : byte)
+      guard text.withUTF8({ $0.contains(where: isSpecial) }) else { return self.append(text) }
+      var rest: Substring.UnicodeScalarView = text[...].unicodeScalars
+      while let scalar = rest.popFirst() {
+        switch scalar {
+        case "\n": self.append(#"\n"#)
+        case "\"" where quotes: self.append(#"\""#)
+        // A name that imitates an escape must not become a duplicate of another series.
+        case "\\": self.append(rest.starts(with: "u{".unicodeScalars) ? #"\\u{5C}"# : #"\\"#)
+        case _ where scalar.isUnsafeToPrint: self.append(#"\\u{\#(String(scalar.value, radix: 16, uppercase: true))}"#)
+        default: self.append(String(scalar))
         }
       }
     }

@@ -94,7 +94,7 @@ struct ConsoleRecordFormat: Sendable {
       if headers.isEmpty { output += "NO_HEADERS".utf8 }
       for (index, header) in headers.enumerated() {
         if index > 0 { output += self.headersSeparator.utf8 }
-        output += header.name
+        TerminalText.appendData(header.name, to: &output)
         output += ":".utf8
         try self.append(header.value, as: column, to: &output)
       }
@@ -106,6 +106,7 @@ struct ConsoleRecordFormat: Sendable {
       output += self.nullLiteral.utf8
       return
     }
-    if let deserializer = self.deserializers[column] { output += try deserializer.text(of: bytes).utf8 } else { output += bytes }
+    guard var text = try self.deserializers[column]?.text(of: bytes) else { return TerminalText.appendData(bytes, to: &output) }
+    text.withUTF8 { TerminalText.appendData(UnsafeRawBufferPointer($0), to: &output) }
   }
 }

@@ -18,6 +18,11 @@ public class WordCount {
     config.put("default.key.serde", Serdes.StringSerde.class);
     config.put("default.value.serde", Serdes.StringSerde.class);
 
+    if (Boolean.getBoolean("streams.protocol")) {
+      config.put("group.protocol", "streams");
+      config.remove("group.instance.id");
+    }
+
     StreamsBuilder builder = new StreamsBuilder();
     builder.<String, String>stream("sentences")
         .flatMapValues(sentence -> List.of(sentence.split(" ")))

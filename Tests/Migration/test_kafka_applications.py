@@ -134,3 +134,16 @@ def test_mirror_maker_copies_records_configs_and_positions_both_ways(cluster, ja
 
         check_mirror("kafka", cluster)
         check_mirror("apus", kafka)
+
+
+def test_describe_a_streams_group_on_kafka(java, tmp_path):
+    with KafkaCluster(tmp_path / "kafka", 1) as kafka:
+        kafka.apus("topic", "create", "sentences", "counts")
+        kafka.apus("produce", "sentences", input="a b c\n")
+        java("-Dstreams.protocol=true", Path(__file__).with_name("WordCount.java"), kafka.bootstrap, tmp_path / "state")
+        wait_for_values(kafka, "counts", 3)
+        assert [each["type"] for each in json.loads(kafka.apus("group", "list", "--json").stdout)] == ["streams"]
+        assert kafka.apus("group", "describe", "word-count").stdout.startswith("Streams group word-count: ")
+        (group,) = json.loads(kafka.apus("group", "describe", "--all-groups", "--json").stdout)
+        assert group["members"] is None
+        assert [(each["committed"], each["lag"]) for each in group["offsets"] if each["topic"] == "sentences"] == [(1, 0)]

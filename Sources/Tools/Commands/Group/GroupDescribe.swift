@@ -15,6 +15,8 @@ struct GroupDescribe: AsyncParsableCommand {
       In a share group, all records before START are finished, LAG counts the unfinished ones, and ACQUIRED those that members hold. \
       OLDEST, DELIVERIES and WAITS-FOR describe the oldest unacknowledged record. Kafka brokers do not report the last four columns.
 
+      For a Streams group on Kafka, the members are not shown.
+
       Exit codes: 0 success; 1 a group was not found, or cluster unreachable; 64 usage error.
       """)
 
@@ -53,7 +55,17 @@ struct GroupDescribe: AsyncParsableCommand {
 
   /// Prints the text, or returns the JSON.
   private func describe(_ name: String, isFirst: Bool = true, _ admin: KafkaAdmin) async throws -> JSONValue? {
-    let group = try await admin.describeGroup(name)
+    let group: GroupDescription
+    do throws(KafkaError) { group = try await admin.describeGroup(name) } catch {
+      guard error.code == .groupIdNotFound, let report = try await StreamsGroupReport(name, admin) else { throw error }
+      for problem in report.rows.compactMap(\.problem).prefix(5) { StandardError.line("Warning: group \(name): \(problem)") }
+      let now: Int64 = WallClock.milliseconds()
+      if self.json { return report.json(now: now) }
+      var output: StandardOutput = StandardOutput()
+      if !isFirst { output.line("") }
+      for line in [report.title] + Self.table(report.rows, now: now).lines { output.line(line) }
+      return nil
+    }
     var output = StandardOutput()
     if !isFirst, !self.json { output.line("") }
     if group.isShareGroup {

@@ -3,16 +3,23 @@ import CPosix
 
 /// The subcommands that this target adds to `apus`.
 package enum CommandList {
-  /// In the order of `apus --help`, with `diskCommands` at their place in it.
-  package static func all(including diskCommands: [any ParsableCommand.Type]) -> [any ParsableCommand.Type] {
-    let before: [any ParsableCommand.Type] = [
-      ClusterCommand.self, BrokerCommand.self, TopicCommand.self, GroupCommand.self, TransactionCommand.self, ProduceCommand.self,
-      ConsumeCommand.self, UserCommand.self, TokenCommand.self, AclCommand.self, QuotaCommand.self, SecurityCommand.self,
-      ContextCommand.self, VerifyCommand.self, ExplainCommand.self, DoctorCommand.self, DebugCommand.self, ConsoleCommand.self,
-      TelemetryCommand.self, BenchCommand.self,
+  /// The sections of `apus --help`. The parameters are the commands of other targets.
+  package static func groups(node: [any ParsableCommand.Type], lab: [any ParsableCommand.Type]) -> [CommandGroup] {
+    [
+      CommandGroup(
+        name: "Client",
+        subcommands: [
+          TopicCommand.self, ProduceCommand.self, ConsumeCommand.self, GroupCommand.self, TransactionCommand.self, SchemaCommand.self,
+          ContextCommand.self,
+        ]),
+      CommandGroup(name: "Node", subcommands: node + [ConfigReferenceCommand.self, NodeLabelCommand.self]),
+      CommandGroup(name: "Cluster", subcommands: [ClusterCommand.self, BrokerCommand.self, MirrorCommand.self, ConsoleCommand.self]),
+      CommandGroup(
+        name: "Security",
+        subcommands: [SecurityCommand.self, UserCommand.self, TokenCommand.self, AclCommand.self, QuotaCommand.self, AuditCommand.self]),
+      CommandGroup(name: "Diagnostic", subcommands: [DoctorCommand.self, ExplainCommand.self, DebugCommand.self, TelemetryCommand.self]),
+      CommandGroup(name: "Testing", subcommands: [VerifyCommand.self, BenchCommand.self] + lab),
     ]
-    let after: [any ParsableCommand.Type] = [MirrorCommand.self, SchemaCommand.self, ConfigReferenceCommand.self, NodeLabelCommand.self]
-    return before + diskCommands + after
   }
 
   /// Sets up the process for the command in `arguments`. Must run before any thread starts.

@@ -11,7 +11,15 @@ package struct Apus: AsyncParsableCommand {
     commandName: "apus",
     abstract: "A Kafka-compatible broker with a command-line client and benchmarks.",
     discussion: """
+      First steps: run `apus start`, and in another terminal:
+        apus topic create orders
+        echo hello | apus produce orders
+        apus consume orders --from-beginning --exit-at-end
+        apus cluster status
+
       The client commands work with any Kafka broker. Set its address with --bootstrap or APUS_BOOTSTRAP.
+
+      Messages cite the manual as Docs/NAME.md. It is installed in share/doc/apus, for example /usr/share/doc/apus/Docs.
 
       Shell completion: `apus --generate-completion-script bash` (or zsh, fish) prints a script to source.
 
@@ -19,8 +27,9 @@ package struct Apus: AsyncParsableCommand {
       codes in their help.
       """,
     version: BuildInfo.versionAndCommit,
-    subcommands: [StartCommand.self, ConfigCommand.self, QuorumCommand.self] + CommandList.all(including: DiskCommandList.all)
-      + [SimEntry.self, ElectionsEntry.self, HealthCommand.self]
+    groupedSubcommands: CommandList.groups(
+      node: [StartCommand.self, ConfigCommand.self, QuorumCommand.self, HealthCommand.self] + DiskCommandList.all,
+      lab: [SimEntry.self, ElectionsEntry.self])
   )
 
   package init() {}
@@ -32,6 +41,6 @@ package struct Apus: AsyncParsableCommand {
     if LabLauncher.handles(arguments) { self.exit(withError: LabLauncher.exec(arguments)) }
     if arguments.first == KafkaScripts.commandName { self.exit(withError: ExitCode(await KafkaScripts.run(Array(arguments[1...])))) }
     CommandList.prepareProcess(for: arguments)
-    await self.runAsRoot(BootstrapFlag.resolvingAlias(in: arguments))
+    do { await self.runAsRoot(try CommandTranslation.translate(arguments, root: self)) } catch { self.exit(escaping: error) }
   }
 }

@@ -19,7 +19,7 @@ package struct QuorumOptions: ParsableArguments {
     if self.bootstrapController != nil, self.client.bootstrap != nil {
       throw ValidationError("Specify --bootstrap or --bootstrap-controller, not both.")
     }
-    do { _ = try self.bootstrapController.map { try ClientConfiguration(bootstrap: $0) } } catch { throw ValidationError("\(error)") }
+    do { _ = try self.bootstrapController.map { try BootstrapServers($0) } } catch { throw ValidationError("\(error)") }
   }
 
   func configuration() throws -> ClientConfiguration {

@@ -34,7 +34,7 @@ package struct ClientOptions: ParsableArguments {
     if self.bootstrap != nil, self.context != nil { throw ValidationError("Specify --bootstrap or --context, not both.") }
     // A bad address is a mistake on the command line, so it is told as one.
     let address = self.context == nil ? self.bootstrap ?? ProcessInfo.processInfo.environment["APUS_BOOTSTRAP"] : nil
-    do { _ = try address.map { try ClientConfiguration(bootstrap: $0) } } catch { throw ValidationError("\(error)") }
+    do { _ = try address.map { try BootstrapServers($0) } } catch { throw ValidationError("\(error)") }
   }
 
   private static let profile: Mutex<(key: [String?], profile: ClientProfile)?> = Mutex(nil)

@@ -138,9 +138,13 @@ struct ClientProfile {
   func configuration() throws -> ClientConfiguration {
     let clientID = self.file.values["client.id"] ?? "apus-cli"
     guard clientID.utf8.count <= Int16.max else { throw CommandFailure("client.id is longer than \(Int16.max) bytes") }
-    var configuration = try ClientConfiguration(bootstrap: self.address, clientID: clientID)
+    let servers: BootstrapServers = try BootstrapServers(self.address)
+    var configuration = ClientConfiguration(bootstrap: servers.addresses, clientID: clientID)
     try configuration.setRack(self.file.values["client.rack"])
     configuration.tls = try self.tlsSettings().map { ClientTLS(try TLSContext($0, role: .client)) }
+    if servers.namesTLS, configuration.tls == nil {
+      throw CommandFailure("'\(self.address)' names a TLS listener, but TLS is off; pass --tls, or set security.protocol")
+    }
     let sasl = try self.saslSettings()
     if sasl?.mechanism == .gssapi, let path = JavaOptions.property("java.security.krb5.conf", in: self.environment["KAFKA_OPTS"] ?? "") {
       KerberosEnvironment.useConfiguration(at: path)

@@ -14,7 +14,8 @@ struct ConsumeCommand: AsyncParsableCommand {
       By default, starts at the latest offset and prints one value per line. --format and --json change the output.
 
       Tokens of --format: %s value, %S its length (-1: null), %R the same as a big-endian int32, %k key, %K its length, %T timestamp in \
-      milliseconds, %h headers, %t topic, %p partition, %o offset, %% a percent sign; \\n \\r \\t \\0 \\\\ \\xHH as in C.
+      milliseconds, %h headers, %t topic, %p partition, %o offset, %% a percent sign; \\n \\r \\t \\0 \\\\ \\xHH as in C. rpk's %v \
+      (value) and %d (timestamp) work too. A terminal shows control characters in records as escapes; a pipe or file gets the exact bytes.
 
       --key, --grep, --header, --field, --to-time and --end-offset make it a search. A record must meet all of them. A search starts at \
       the earliest offset unless you name a start, and exits where the partitions ended when it began.
@@ -44,8 +45,10 @@ struct ConsumeCommand: AsyncParsableCommand {
   @Argument(help: ArgumentHelp("One or more topics.", valueName: "topic")) var names: [String]
   @Flag(name: .long, help: "Start at the earliest offset.") var fromBeginning = false
   @Option(
-    name: .long, parsing: .unconditional,
-    help: ArgumentHelp("Start at this offset. A negative offset is relative to the end of each partition.", valueName: "n"))
+    name: [.short, .long], parsing: .unconditional,
+    help: ArgumentHelp(
+      "Start at this offset. A negative offset is relative to the end of each partition. Also: beginning, end, or a range such as 10:20.",
+      valueName: "n"))
   var offset: Int64?
   @Option(
     name: .long, parsing: .unconditional,
@@ -54,15 +57,17 @@ struct ConsumeCommand: AsyncParsableCommand {
       valueName: "time"),
     transform: TimeArgument.parse)
   var fromTime: TimeArgument?
-  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("Partition to read; may be repeated. Default: all.", valueName: "n"))
+  @Option(
+    name: [.short, .long], parsing: .singleValue,
+    help: ArgumentHelp("Partition to read; may be repeated. Default: all.", valueName: "n"))
   var partition: [Int32] = []
-  @Option(name: .long, help: ArgumentHelp("Stop after this many records.", valueName: "n")) var count: Int?
-  @Flag(name: .long, help: "Exit after reaching the end of every partition.") var exitAtEnd = false
-  @Option(name: .long, help: ArgumentHelp("Output format of each record.", valueName: "format")) var format: String?
+  @Option(name: [.customShort("n"), .long], help: ArgumentHelp("Stop after this many records.", valueName: "n")) var count: Int?
+  @Flag(name: [.short, .long], help: "Exit after reaching the end of every partition.") var exitAtEnd = false
+  @Option(name: [.short, .long], help: ArgumentHelp("Output format of each record, or json.", valueName: "format")) var format: String?
   @Flag(name: .long, help: "Print one JSON object per line, like kcat -J. Fields that are not UTF-8 are also given in base64.")
   var json = false
   @Flag(name: .long, help: "Skip records of open and aborted transactions (read_committed).") var readCommitted = false
-  @Option(name: .long, help: ArgumentHelp("Read as a member of this consumer group.", valueName: "name")) var group: String?
+  @Option(name: [.short, .long], help: ArgumentHelp("Read as a member of this consumer group.", valueName: "name")) var group: String?
   @Option(
     name: .long,
     help: ArgumentHelp("Group protocol: consumer (server-side assignment, default) or classic (client-side).", valueName: "protocol"))
@@ -80,14 +85,24 @@ struct ConsumeCommand: AsyncParsableCommand {
     if [self.fromBeginning, self.offset != nil, self.fromTime != nil].filter({ $0 }).count > 1 {
       throw ValidationError("Specify only one of --from-beginning, --offset or --from-time.")
     }
-    if self.json, self.format != nil { throw ValidationError("Specify --json or --format, not both.") }
+    if self.json, self.format ?? "json" != "json" { throw ValidationError("Specify --json or --format, not both.") }
     if self.group != nil, self.offset != nil || self.fromTime != nil || !self.partition.isEmpty || self.exitAtEnd {
       throw ValidationError("--group cannot be used with --offset, --from-time, --partition or --exit-at-end.")
     }
     if self.group == nil, self.groupProtocol != nil { throw ValidationError("--group-protocol requires --group.") }
     if let count, count < 0 { throw ValidationError("--count cannot be negative.") }
     if self.partition.contains(where: { $0 < 0 }) { throw ValidationError("--partition cannot be negative.") }
-    if let format { do { _ = try RecordFormat(format) } catch { throw ValidationError("\(error).") } }
+    _ = try self.recordFormat()
+  }
+
+  /// Nil for JSON.
+  private func recordFormat() throws -> RecordFormat? {
+    if self.json || self.format?.lowercased() == "json" { return nil }
+    let text: String = self.format.flatMap { $0 == "text" ? nil : $0 } ?? "%s\\n"
+    if text.count > 2, text.first?.isLetter == true, text.allSatisfy({ $0.isLetter || $0 == "-" }) {
+      throw ValidationError("There is no format '\(text)'. --format takes json, text, or tokens such as '%k %s\\n'.")
+    }
+    do { return try RecordFormat(text) } catch { throw ValidationError("\(error).") }
   }
 
   private var topics: [String] {
@@ -95,7 +110,7 @@ struct ConsumeCommand: AsyncParsableCommand {
   }
 
   private func printer() throws -> RecordPrinter {
-    let format: RecordFormat? = self.json ? nil : try RecordFormat(self.format ?? "%s\\n")
+    let format: RecordFormat? = try self.recordFormat()
     // Without its registry, a group would commit records that nobody could read, and a search would miss matches.
     let decoder: RecordDecoder? = try self.schemas.decoder(self.client, failsInOutage: self.group != nil || !self.search.filter().isEmpty)
     return RecordPrinter(format: format, filter: try self.search.filter(decoder), limit: self.count ?? .max)
@@ -113,7 +128,7 @@ struct ConsumeCommand: AsyncParsableCommand {
     var client = try self.client.configuration()
     try client.setRack(self.rack)
     if self.share.isEnabled, let group {
-      let format: RecordFormat? = self.json ? nil : try RecordFormat(self.format ?? "%s\\n")
+      let format: RecordFormat? = try self.recordFormat()
       let worker: ShareWorker = ShareWorker(
         topics: self.topics, format: format, count: self.count, type: self.share.acknowledgeType,
         decoder: try self.schemas.decoder(self.client, failsInOutage: true))

@@ -1,5 +1,6 @@
 import Base
 import ClusterAdmin
+import CommandSupport
 import FoundationEssentials
 import JSON
 import KafkaClient
@@ -24,7 +25,11 @@ struct RecordFormat: Hashable, Sendable {
   /// `%s` value, `%S` its length in bytes (-1: null), `%R` the same as a binary big-endian int32, `%k` key, `%K` its length, `%T` timestamp
   /// in milliseconds, `%h` headers as name=value with commas, `%t` topic, `%p` partition, `%o` offset, `%%` a percent sign; `\n`, `\r`,
   /// `\t`, `\\`, `\0` and `\xHH` are what they are in C.
-  init(_ text: String) throws(Failure) {
+  ///
+  /// - Parameter mayBeRpk: rejects what means something else in rpk, unless a token shows that the format is kcat's.
+  init(_ text: String, mayBeRpk: Bool = false) throws(Failure) {
+    var letters: String = ""
+    var hasModifier: Bool = false
     var tokens: [Token] = []
     var literal: [UInt8] = []
     var bytes = Array(text.utf8)[...]
@@ -45,22 +50,29 @@ struct RecordFormat: Hashable, Sendable {
         if !literal.isEmpty { tokens.append(.literal(literal)) }
         literal = []
         tokens.append(token)
+        letters.unicodeScalars.append(UnicodeScalar(letter))
+        if bytes.first == UInt8(ascii: "{") { hasModifier = true }
       case UInt8(ascii: "\\"): literal.append(try Self.escape(&bytes))
       default: literal.append(byte)
       }
     }
     if !literal.isEmpty { tokens.append(.literal(literal)) }
     self.tokens = tokens
+    guard mayBeRpk || letters.contains(where: "vd".contains), !letters.contains(where: "sSR".contains) else { return }
+    if hasModifier { throw Failure(description: "rpk's modifiers, such as %v{hex}, are not supported; use --json, or \\x7B for a brace") }
+    if letters.contains("T") {
+      throw Failure(description: "'%T' is the timestamp in kcat and the topic's length in rpk; use %d for the timestamp")
+    }
   }
 
   private static func token(_ letter: UInt8) -> Token? {
     switch letter {
-    case UInt8(ascii: "s"): .value
+    case UInt8(ascii: "s"), UInt8(ascii: "v"): .value
     case UInt8(ascii: "S"): .valueByteCount
     case UInt8(ascii: "R"): .valueByteCountBinary
     case UInt8(ascii: "k"): .key
     case UInt8(ascii: "K"): .keyByteCount
-    case UInt8(ascii: "T"): .timestamp
+    case UInt8(ascii: "T"), UInt8(ascii: "d"): .timestamp
     case UInt8(ascii: "h"): .headers
     case UInt8(ascii: "t"): .topic
     case UInt8(ascii: "p"): .partition
@@ -94,11 +106,11 @@ extension RecordFormat {
     for token in self.tokens {
       switch token {
       case .literal(let bytes): output.append(contentsOf: bytes)
-      case .value: if let value = record.value { output.append(contentsOf: value) }
+      case .value: if let value = record.value { TerminalText.appendData(value, to: &output) }
       case .valueByteCount: DecimalText.append(Int64(record.value?.count ?? -1), to: &output)
       case .valueByteCountBinary:
         withUnsafeBytes(of: Int32(clamping: record.value?.count ?? -1).bigEndian) { output.append(contentsOf: $0) }
-      case .key: if let key = record.key { output.append(contentsOf: key) }
+      case .key: if let key = record.key { TerminalText.appendData(key, to: &output) }
       case .keyByteCount: DecimalText.append(Int64(record.key?.count ?? -1), to: &output)
       case .timestamp: DecimalText.append(record.timestamp, to: &output)
       case .topic: output.append(contentsOf: topic)
@@ -109,9 +121,9 @@ extension RecordFormat {
         record.forEachHeader { name, value in
           if !isFirst { output.append(UInt8(ascii: ",")) }
           isFirst = false
-          output.append(contentsOf: name)
+          TerminalText.appendData(name, to: &output)
           output.append(UInt8(ascii: "="))
-          if let value { output.append(contentsOf: value) } else { output.append(contentsOf: "NULL".utf8) }
+          if let value { TerminalText.appendData(value, to: &output) } else { output.append(contentsOf: "NULL".utf8) }
         }
       }
     }
@@ -121,6 +133,7 @@ extension RecordFormat {
 /// Writes records as kcat -J does, an object a line. A field that is not UTF-8 is repeated in base64.
 enum RecordEnvelope {
   static func append(_ record: StoredRecord, to output: inout [UInt8]) {
+    let start: Int = output.count
     output.append(contentsOf: #"{"topic":"#.utf8)
     JSONText.append(record.partition.topic, to: &output)
     output.append(contentsOf: #","partition":"#.utf8)
@@ -140,6 +153,7 @@ enum RecordEnvelope {
     }
     Self.append(#","key"#, record.key, record.decoded?.pointee.key, to: &output)
     Self.append(#","payload"#, record.value, record.decoded?.pointee.value, to: &output)
+    TerminalText.escapeJSON(in: &output, from: start)
     output.append(contentsOf: "}\n".utf8)
   }
 

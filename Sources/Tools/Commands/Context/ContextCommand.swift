@@ -74,7 +74,7 @@ struct ContextAdd: ParsableCommand {
     if self.name.isEmpty || self.name.contains(where: { $0.isWhitespace }) { throw ValidationError("A context name must be one word.") }
     if self.savePassword, self.security.username == nil { throw ValidationError("--save-password requires --username.") }
     do { _ = try self.schemaRegistry.map { try RemoteRegistry(urls: $0) } } catch { throw ValidationError("\(error).") }
-    do { _ = try ClientConfiguration(bootstrap: self.bootstrap, clientID: "apus-cli") } catch { throw ValidationError("\(error)") }
+    do { _ = try BootstrapServers(self.bootstrap) } catch { throw ValidationError("\(error)") }
   }
 
   func run() throws {

@@ -45,7 +45,7 @@ struct MirrorOptions: ParsableArguments {
       try ClientProperties(file: $0, environment: ProcessInfo.processInfo.environment, isForMirror: true)
     }
     let source: String? = try (self.source ?? (operation != .alter ? file?.bootstrap : nil)).map {
-      try ClientConfiguration(bootstrap: $0).bootstrap.map { "\($0)" }.joined(separator: ",")
+      try BootstrapServers($0).addresses.map { "\($0)" }.joined(separator: ",")
     }
     if operation != .alter, source == nil || self.topics == nil { throw ValidationError("--source and --topics are required.") }
     let values: [(MirrorSettings.Key, String?)] = [

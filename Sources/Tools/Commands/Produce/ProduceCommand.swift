@@ -38,19 +38,25 @@ struct ProduceCommand: AsyncParsableCommand {
   @Argument(help: "The topic.") var topic: String
   @Option(name: .long, help: ArgumentHelp("Read this file instead of stdin.", valueName: "path")) var file: String?
   @Option(
-    name: .long,
+    name: [.customShort("K"), .long],
     help: ArgumentHelp(
       #"Text before the first separator is the key. A line without one has a null key. Escapes: \t \0 \\ \xHH."#, valueName: "text"))
   var keySeparator: String?
+  @Option(name: [.short, .long], help: ArgumentHelp("The key of every record for which the input has none.", valueName: "text"))
+  var key: String?
+  @Flag(name: [.customShort("Z"), .long], help: "Send an empty value as null, which deletes its key from a compacted topic.")
+  var tombstone: Bool = false
   @Flag(name: .long, help: "Split at LF only and keep every other byte, including CR and a byte order mark.") var raw: Bool = false
-  @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("A header for every record; may be repeated.", valueName: "key=value"))
+  @Option(
+    name: [.customShort("H"), .long], parsing: .singleValue,
+    help: ArgumentHelp("A header for every record; may be repeated.", valueName: "key=value"))
   var header: [PairArgument] = []
-  @Option(name: .long, help: ArgumentHelp("Produce all records to this partition.", valueName: "n")) var partition: Int32?
+  @Option(name: [.short, .long], help: ArgumentHelp("Produce all records to this partition.", valueName: "n")) var partition: Int32?
   @Option(
     name: .long,
     help: ArgumentHelp("Required acknowledgements: 0 (none), 1 (the leader) or all (the ISR).", valueName: "0|1|all"))
   var acks: AcksArgument = AcksArgument(.all)
-  @Option(name: .long, help: "Compression codec.") var compression: CompressionArgument = CompressionArgument(.none)
+  @Option(name: [.customShort("z"), .long], help: "Compression codec.") var compression: CompressionArgument = CompressionArgument(.none)
   @Flag(
     name: .long,
     help: """
@@ -80,6 +86,10 @@ struct ProduceCommand: AsyncParsableCommand {
     }
     if let keySeparator, keySeparator.isEmpty { throw ValidationError("The key separator cannot be empty.") }
     if self.json, self.keySeparator != nil { throw ValidationError("--key-separator cannot be used with --json: set the 'key' field.") }
+    if self.json, self.key != nil || self.tombstone {
+      throw ValidationError("--key and --tombstone cannot be used with --json: set the 'key' and 'payload' fields.")
+    }
+    if self.key == "" { throw ValidationError("--key cannot be empty: omit it for a null key, or use --json for an empty one.") }
     if self.json, self.raw { throw ValidationError("Specify --json or --raw, not both.") }
     if let partition, partition < 0 { throw ValidationError("--partition cannot be negative.") }
     if self.batchSize.byteCount < 1 || self.batchSize.byteCount > 1 << 30 { throw ValidationError("--batch-size must be 1 byte to 1GiB.") }
@@ -181,6 +191,7 @@ struct ProduceCommand: AsyncParsableCommand {
     var parser = LineParser(
       topic: self.topic, partition: self.partition, keySeparator: self.keySeparator.map(LineParser.separator), isJSON: self.json,
       headers: self.header.map { RecordHeader($0.name, text: $0.value) })
+    (parser.defaultKey, parser.sendsTombstones) = (self.key.map { Array($0.utf8) }, self.tombstone)
     if self.topic == TopicName.schemas {
       parser.restore = try await self.schemaRestore()
     } else {
@@ -238,25 +249,34 @@ struct LineParser {
   var timestamps: TimestampCheck = TimestampCheck()
   var encoders: JSONRecord.Encoders = .init()
   var restore: SchemaRestore?
+  var defaultKey: [UInt8]?
+  var sendsTombstones: Bool = false
 
   mutating func offer(
     _ line: UnsafeRawBufferPointer, number: Int, to state: inout ProducerState, timestamp: Int64
   ) throws(Failure) -> ProducerState.Offer {
     if self.isJSON { return try self.offerJSON(line, number: number, to: &state, timestamp: timestamp) }
-    let (key, value) = self.split(line)
-    if let reason = self.restore?.reasonToReject(key: key.map(Array.init), value: Array(value)) { throw Failure(reason: reason) }
+    let parts: (key: UnsafeRawBufferPointer?, value: UnsafeRawBufferPointer) = self.split(line)
+    // As in kcat, -Z also makes an empty key null.
+    let key: UnsafeRawBufferPointer? = self.sendsTombstones && parts.key?.isEmpty == true ? nil : parts.key
+    let value: UnsafeRawBufferPointer? = self.sendsTombstones && parts.value.isEmpty ? nil : parts.value
+    if let reason = self.restore?.reasonToReject(key: key.map(Array.init) ?? self.defaultKey, value: value.map(Array.init)) {
+      throw Failure(reason: reason)
+    }
     if self.encoders.key != nil || self.encoders.value != nil {
-      if line.allSatisfy({ $0 <= 0x20 }) { return .accepted }
-      var record = ProducerRecord(topic: self.topic, key: key.map(Array.init), value: Array(value))
+      if value != nil || self.defaultKey == nil, line.allSatisfy({ $0 <= 0x20 }) { return .accepted }
+      var record = ProducerRecord(topic: self.topic, key: key.map(Array.init) ?? self.defaultKey, value: value.map(Array.init))
       do throws(SchemaError) {
         try self.encoders.key?.encodeText(of: &record)
         try self.encoders.value?.encodeText(of: &record)
       } catch { throw Failure(reason: error.description) }
       return self.offer(record, to: &state, timestamp: timestamp)
     }
-    return state.offer(
-      topic: self.topic, partition: self.partition, key: key, value: value, headers: self.headers, timestamp: timestamp, waiter: nil,
-      now: MonotonicClock.now())
+    return Self.withBytes(self.defaultKey) { defaultKey in
+      state.offer(
+        topic: self.topic, partition: self.partition, key: key ?? defaultKey, value: value, headers: self.headers, timestamp: timestamp,
+        waiter: nil, now: MonotonicClock.now())
+    }
   }
 
   /// The bytes of `--key-separator`. A backslash that starts no escape stands for itself.

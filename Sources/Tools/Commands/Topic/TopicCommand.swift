@@ -35,14 +35,16 @@ struct TopicCreate: AsyncParsableCommand {
       """)
 
   @Argument(help: "Topic names.") var names: [String]
-  @Option(name: .long, help: ArgumentHelp("Partitions per topic. Default: the controller's num.partitions.", valueName: "n"))
+  @Option(name: [.short, .long], help: ArgumentHelp("Partitions per topic. Default: the controller's num.partitions.", valueName: "n"))
   var partitions: Int32?
-  @Option(name: .long, help: ArgumentHelp("Replication factor. Default: the controller's default.replication.factor.", valueName: "n"))
+  @Option(
+    name: [.short, .long],
+    help: ArgumentHelp("Replication factor. Default: the controller's default.replication.factor.", valueName: "n"))
   var replicationFactor: Int16?
   @Option(name: .long, help: ArgumentHelp("The brokers of each partition, such as 1:2,2:3 for two partitions.", valueName: "list"))
   var replicaAssignment: String?
   @Option(
-    name: [.long, .customLong("set")], parsing: .singleValue,
+    name: [.short, .long, .customLong("set")], parsing: .singleValue,
     help: ArgumentHelp("A topic config to set; may be repeated.", valueName: "key=value"))
   var config: [PairArgument] = []
   @Flag(name: .long, help: "Skip topics that already exist.") var ifNotExists = false

@@ -16,8 +16,14 @@ public enum ConsoleQuestion: Hashable, Sendable {
 
   case elect(topic: String, partition: Int32)
   case createTopic(String, partitions: Int32?, replicationFactor: Int16?)
-  case produce(topic: String, partition: Int32?, key: String?, value: String?)
+  case produce(topic: String, partition: Int32?, key: String?, value: String?, headers: [Header])
   case action(ConsoleAction, ConsoleArguments, isPreview: Bool)
+
+  /// A header of a record to produce. A nil value is null.
+  public struct Header: Hashable, Sendable {
+    public var name: String
+    public var value: String?
+  }
 
   /// Which records of a partition are shown.
   public struct RecordQuery: Hashable, Sendable {
@@ -127,12 +133,25 @@ extension ConsoleQuestion {
     case "records":
       self = .produce(
         topic: try text("topic"), partition: try number("partition", from: 0), key: try optionalText("key"),
-        value: try optionalText("value"))
+        value: try optionalText("value"), headers: try Self.headers(body["headers"] ?? .null))
     default:
       guard let action = ConsoleAction(rawValue: String(name.trimmingPrefix("preview/"))) else {
         throw ConsoleRefusal(404, "unknown endpoint POST /api/\(name)")
       }
       self = .action(action, ConsoleArguments(body), isPreview: name.hasPrefix("preview/"))
+    }
+  }
+
+  private static func headers(_ list: JSONValue) throws(ConsoleRefusal) -> [Header] {
+    if case .null = list { return [] }
+    let invalid: ConsoleRefusal = .init(400, "'headers' must be an array of alternating names (strings) and values (strings or null)")
+    guard case .array(let parts) = list, parts.count % 2 == 0 else { throw invalid }
+    return try stride(from: 0, to: parts.count, by: 2).map { index throws(ConsoleRefusal) in
+      switch (parts[index], parts[index + 1]) {
+      case (.string(let name), .string(let value)): return Header(name: name, value: value)
+      case (.string(let name), .null): return Header(name: name, value: nil)
+      default: throw invalid
+      }
     }
   }
 }

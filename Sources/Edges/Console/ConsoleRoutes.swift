@@ -2,13 +2,14 @@ import JSON
 
 /// A GET of `/api/<rawValue>` whose parameters the backend reads.
 public enum ConsoleView: String, Hashable, Sendable {
-  case search, lag, usage, configs, disks, moves, history, clients, subscriptions, users, acls, quotas, mirrors, subjects, schema
+  case search, lag, usage, configs, disks, moves, history, clients, subscriptions, users, acls, quotas, mirrors, subjects, schema, record
 
   var parameters: [String] {
     switch self {
     case .search:
       ["topic", "partition", "key", "text", "ignoreCase", "header", "field", "readCommitted", "limit", "cursor"]
-        + ["offset", "time", "last", "endOffset", "endTime"]
+        + ["offset", "time", "last", "endOffset", "endTime", "perPartition"]
+    case .record: ["topic", "partition", "offset", "ts"]
     case .lag: ["topic", "times"]
     case .configs, .history: ["topic", "group", "broker"]
     case .usage, .disks, .moves, .clients, .subscriptions, .users, .acls, .quotas, .mirrors, .subjects: []
@@ -36,6 +37,7 @@ public enum ConsoleAction: String, Hashable, Sendable {
   case subscribe = "subscriptions"
   case unsubscribe = "subscriptions/delete"
   case registerSchema = "schemas"
+  case resendRecord = "records/resend"
 }
 
 /// The query parameters of a view, or the members of an action's body. Null counts as absent.

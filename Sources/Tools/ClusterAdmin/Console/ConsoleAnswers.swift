@@ -79,7 +79,9 @@ package final class ConsoleAnswers: Sendable {
     case .records(let query): return try await ConsoleRecords(self.configuration).read(query, registry.map { RecordDecoder($0) })
     case .view(let view, let arguments): return try await self.views.document(view, arguments, registry)
     case .action(let action, let arguments, let isPreview):
-      return try await ConsoleChange(arguments: arguments, isPreview: isPreview, admin: self.admin, registry: registry).run(action).json
+      return try await ConsoleChange(
+        arguments: arguments, isPreview: isPreview, admin: self.admin, configuration: self.configuration, registry: registry
+      ).run(action).json
     case .elect, .createTopic, .produce: return try await self.change(question, registry)
     }
   }
@@ -144,15 +146,12 @@ package final class ConsoleAnswers: Sendable {
       if let error = try await self.admin.electLeaders(.preferred, [target])[target].flatMap({ $0 }) { throw error }
     case .createTopic(let name, let partitions, let replicationFactor):
       _ = try await self.admin.createTopics([NewTopic(name, partitions: partitions, replicationFactor: replicationFactor)])[0].get()
-    case .produce(let topic, let partition, let key, let value):
+    case .produce(let topic, let partition, let key, let value, let headers):
       let record = try await ProducerRecord(
         topic: topic, partition: partition, key: RecordEncoder.encode(key, isKey: true, for: topic, registry),
-        value: RecordEncoder.encode(value, isKey: false, for: topic, registry))
-      let producer = try KafkaProducer(ProducerConfiguration(self.configuration))
-      let result: Result<RecordMetadata, KafkaError>
-      do throws(KafkaError) { result = .success(try await producer.send(record)) } catch { result = .failure(error) }
-      await producer.close()
-      let place = try result.get()
+        value: RecordEncoder.encode(value, isKey: false, for: topic, registry),
+        headers: headers.map { RecordHeader($0.name, $0.value.map { Array($0.utf8) }) })
+      let place = try await RecordChange.send(record, self.configuration)
       return .object([("partition", .integer(Int64(place.partition.partition))), ("offset", .integer(place.offset))])
     default: break
     }

@@ -34,6 +34,7 @@ struct ConsoleSearch {
   private let topic: String
   private let numbers: [Int32]
   private let range: SearchRange
+  private let perPartition: Int64?
   private let filter: RecordFilter
   private let decoder: RecordDecoder?
   private var configuration: ConsumerConfiguration
@@ -53,6 +54,7 @@ struct ConsoleSearch {
     (self.topic, self.numbers) = (try arguments.text("topic"), try arguments.optionalID("partition").map { [$0] } ?? [])
     self.range = try SearchRange(
       from: starts.first ?? .earliest, endOffset: arguments.optionalNumber("endOffset"), endTime: arguments.optionalNumber("endTime"))
+    self.perPartition = try arguments.optionalNumber("perPartition", in: 1...Int64.max)
     let decoder: RecordDecoder? = registry.map { RecordDecoder($0) }
     self.decoder = decoder
     self.filter = try RecordFilter(
@@ -103,6 +105,7 @@ struct ConsoleSearch {
     }
     defer { closing.cancel() }
     var search: RecordSearch = RecordSearch(self.cursor.spans, of: self.range, for: self.filter, consumer: consumer)
+    search.offsetCountMax = self.perPartition
     let deadline: ContinuousClock.Instant = .now + Self.stepTime
     while !self.page.isFull, .now < deadline, let event = try await search.nextEvent() {
       try search.search(event) { self.page.add($0) }

@@ -21,6 +21,7 @@ final class ConsoleViews: Sendable {
     case .search:
       var search: ConsoleSearch = try ConsoleSearch(arguments, self.configuration, registry)
       return try await search.step(self.admin)
+    case .record: return try await WholeRecord(arguments, self.configuration).json(registry.map { RecordDecoder($0) })
     case .lag: return try await self.lag(arguments)
     case .usage: return Self.json(await TopicUsage(try await self.admin.describeTopics().compactMap { try? $0.get() }, self.admin))
     case .configs: return try await self.configs(arguments)

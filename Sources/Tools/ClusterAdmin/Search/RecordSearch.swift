@@ -8,6 +8,8 @@ package struct RecordSearch {
   package private(set) var spans: [KafkaClient.TopicPartition: SearchSpan]
   /// Offsets, which include transaction markers and the gaps of compaction.
   package private(set) var searchedCount: Int64 = 0
+  /// If set, each partition ends this many offsets after its first match.
+  var offsetCountMax: Int64?
   private let filter: RecordFilter
   private let range: SearchRange
   private let consumer: KafkaConsumer
@@ -36,9 +38,14 @@ package struct RecordSearch {
       guard var span = self.spans[batch.partition] else { return }
       var next: Int64 = batch.lastOffset + 1
       if span.end < span.limit, try self.hasEarlyRecord(batch) { span.extend(past: next) }
-      try self.filter.forEachMatch(in: batch) { [range = self.range, span] record in
+      try self.filter.forEachMatch(in: batch) { [range = self.range, offsetCountMax = self.offsetCountMax] record in
         if record.offset >= span.end { return false }
-        if record.offset < span.next || !range.includes(time: record.timestamp) || found(record) { return true }
+        if record.offset < span.next || !range.includes(time: record.timestamp) { return true }
+        if let offsetCountMax, offsetCountMax < span.limit - record.offset {
+          span.limit = record.offset + offsetCountMax
+          span.end = min(span.end, span.limit)
+        }
+        if found(record) { return true }
         next = record.offset + 1
         return false
       }

@@ -34,6 +34,7 @@ struct ConsoleChange {
   let arguments: ConsoleArguments
   let isPreview: Bool
   let admin: KafkaAdmin
+  let configuration: ClientConfiguration
   let registry: RegistryClient?
 
   func run(_ action: ConsoleAction) async throws -> Effect {
@@ -53,6 +54,7 @@ struct ConsoleChange {
     case .subscribe: try await self.subscribe()
     case .unsubscribe: try await self.unsubscribe()
     case .registerSchema: try await SchemaChange(self).register()
+    case .resendRecord: try await RecordChange(self).resend()
     }
   }
 

@@ -38,6 +38,12 @@ def confirm(page, action, **fields):
     expect(dialog).to_be_hidden()
 
 
+def export(page, kind):
+    with page.expect_download() as download:
+        press(page, f"Export {kind}")
+    return download.value.path()
+
+
 def tab_to(page, target):
     target.wait_for()
     for _ in range(60):

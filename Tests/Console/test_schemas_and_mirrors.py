@@ -1,11 +1,12 @@
 """Schemas, decoded records and mirrors of a real cluster, in a browser."""
 
+import base64
 import json
 
 import pytest
 from playwright.sync_api import expect
 
-from console_steps import confirm, fill, press, preview, rows
+from console_steps import confirm, export, fill, press, preview, rows
 from Harness.cluster import STEADY, Cluster
 from Harness.mirror import Mirror
 from Harness.ports import free_ports
@@ -89,6 +90,9 @@ def test_records_show_their_schema_or_why_they_stay_raw(site, register, open_pag
     page.goto(f"{site.console}/#/search?topic=orders&field=id%3D9223372036854775807")
     expect(rows(page, "1 record")).to_contain_text("12345678901234567890.10")
     expect(page.locator(".notes")).to_contain_text("could not be decoded: 1.")
+    assert "12345678901234567890.10" in export(page, "CSV").read_text()
+    stored = site.apus("consume", "orders", "--from-beginning", "--count", 2, "--no-schema", text=False).stdout.split(b"\n", 1)[1]
+    assert base64.b64decode(json.loads(export(page, "JSON lines").read_text())["payloadBase64"]) + b"\n" == stored
 
 
 def test_a_mirror_is_followed_to_its_promotion(site, open_page, tmp_path):

@@ -5,6 +5,7 @@ import { h, render } from './dom.js';
 import { Live } from './live.js';
 import { account, loginForm } from './login.js';
 import { moment, sentence } from './text.js';
+import { visible } from './visible.js';
 import acls from './acls.js';
 import { broker, brokers } from './brokers.js';
 import clients from './clients.js';
@@ -98,7 +99,7 @@ function draw() {
   live.follow({ about: aboutSource, ...status, ...sources });
 
   const title = page.title(parts, live.documents, live.lostSince || live.errors.status);
-  document.title = `${title} · Apus`;
+  document.title = `${visible(title)} · Apus`;
   render(header, bar(page.section?.(parts) ?? section), connection());
   const isThere = Object.entries(sources).every(([name, source]) => source.optional || name in live.documents);
   const isWaiting = !isThere && pageErrors(sources).length === 0 && !live.lostSince;

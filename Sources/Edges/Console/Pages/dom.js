@@ -1,8 +1,17 @@
 // The page is described anew with each change, and only what differs is touched: what is focused, selected or scrolled to stays as it is.
 // Text is only ever text. Nothing in the console reads markup, so that no name, key or value can become any.
 
+import { visible, visibleLines } from './visible.js';
+
 const SVG = 'http://www.w3.org/2000/svg';
 const svgNames = new Set(['svg', 'path']);
+const textAttributes = new Set(['title', 'aria-label', 'aria-valuetext', 'placeholder']);
+const textOnlyNames = new Set(['option', 'textarea']);
+
+/** Right-to-left letters would otherwise swap places with the numbers beside them. */
+const RIGHT_TO_LEFT = /[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}]/u;
+const isolated = (child) => (
+  typeof child === 'string' && RIGHT_TO_LEFT.test(child) ? { name: 'bdi', attributes: { dir: 'ltr' }, children: [child] } : child);
 
 /** What each element was last given, to know what has gone. */
 const given = new WeakMap();
@@ -13,7 +22,7 @@ const given = new WeakMap();
  */
 export function h(name, attributes, ...children) {
   const present = children.flat(Infinity).filter((child) => child !== null && child !== undefined && child !== false);
-  return { name, attributes: attributes ?? {}, children: present };
+  return { name, attributes: attributes ?? {}, children: textOnlyNames.has(name) ? present : present.map(isolated) };
 }
 
 /** Makes `parent` contain just these children. */
@@ -59,9 +68,16 @@ function create(child) {
   return svgNames.has(child.name) ? document.createElementNS(SVG, child.name) : document.createElement(child.name);
 }
 
+function displayed(text, parent) {
+  const line = visible(text);
+  // The content of a text area is submitted, so it must not change.
+  if (line === text || parent.matches('textarea')) return text;
+  return parent.closest('pre') ? visibleLines(text) : line;
+}
+
 function patch(node, child) {
   if (!child.name) {
-    const text = String(child);
+    const text = displayed(String(child), node.parentNode);
     if (node.data !== text) node.data = text;
     return;
   }
@@ -84,5 +100,6 @@ function set(node, name, value) {
   if (name === 'key') return;
   if (name.startsWith('on')) node[name] = value;
   else if (value === null || value === undefined || value === false) node.removeAttribute(name);
+  else if (textAttributes.has(name)) node.setAttribute(name, visible(String(value)));
   else node.setAttribute(name, value === true ? '' : value);
 }

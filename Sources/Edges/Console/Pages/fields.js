@@ -1,6 +1,7 @@
 // Labelled form controls, for dialogs and for the search form.
 
 import { h } from './dom.js';
+import { visible, visibleLines } from './visible.js';
 
 /** An input, a select if it has `options` (values, or pairs of a value and a text), or a text area if it `isLong`. */
 export function field({ label, hint, ...rest }) {
@@ -8,7 +9,15 @@ export function field({ label, hint, ...rest }) {
   return h('div', { class: 'field', key: rest.name },
     h('label', { for: id }, label),
     control({ id, 'aria-describedby': hint && `${id}-hint`, ...rest }),
+    hiddenCharacters(rest),
     hint && h('small', { id: `${id}-hint`, class: 'aside' }, hint));
+}
+
+/** A control holds its text unescaped, so a note shows what is hidden in it. */
+function hiddenCharacters({ value, initial, isLong }) {
+  const text = String(value ?? initial ?? '');
+  const found = isLong ? text.split(/\r?\n/).find((line) => visibleLines(line) !== line) : visible(text) !== text && text;
+  return found ? h('p', { class: 'aside' }, 'This field was filled in with hidden characters: ', h('code', null, found)) : null;
 }
 
 function control({ options, isLong, initial, ...attributes }) {

@@ -25,7 +25,7 @@ export default {
   view({ group }, { choices, writes, live }) {
     const { state, coordinator, assignor, members, offsets } = group;
     const isShare = group.type === 'share';
-    const clients = new Map(members.map((member) => [member.id, `${member.clientId} ${member.host}`]));
+    const clients = new Map(members.map((member) => [member.id, [member.clientId, ' ', member.host]]));
     return [
       h('p', { class: 'answer' }, answer(lag(group), isShare),
         offsets.some((row) => row.problem) && ' The lag may be too low: see the problems below.'),
@@ -45,7 +45,10 @@ export default {
           { title: 'End', isNumber: true, isMinor: true, value: (row) => row.end },
           { title: 'Lag', isNumber: true, value: (row) => row.lag },
           { title: 'Time lag', isNumber: true, value: (row) => row.lagMs, cell: (row) => (row.lagMs === null ? '–' : duration(row.lagMs)) },
-          ...(isShare ? shareColumns : [{ title: 'Consumer', value: (row) => clients.get(row.member) ?? row.member }]),
+          ...(isShare ? shareColumns : [{
+            title: 'Consumer', value: (row) => clients.get(row.member)?.join('') ?? row.member,
+            cell: (row) => clients.get(row.member) ?? row.member ?? '–',
+          }]),
         ],
       }),
       table({

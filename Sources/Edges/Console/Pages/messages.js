@@ -1,12 +1,14 @@
 // The message browser: the records of a topic by offset or time.
 
 import { choose, place, question } from './address.js';
-import { button } from './changes.js';
 import { h } from './dom.js';
 import { localTime } from './fields.js';
-import { readable } from './payload.js';
-import { table } from './table.js';
+import { headerName, headersOf, readable, readableHeader } from './payload.js';
+import { produceButton, resendButton } from './record-changes.js';
+import { exportControls } from './record-export.js';
+import { matching, table } from './table.js';
 import { count, moment, size } from './text.js';
+import { readWide, resetWide } from './wide-topic.js';
 
 const HOUR = 3_600_000;
 /** Records of a partition that are asked for together, and partitions whose records are. */
@@ -23,11 +25,13 @@ const starts = [
   ['time', 'a time', (at) => ({ time: at ?? 0 })],
 ];
 
-/** The partitions whose records are shown. */
+const isWide = (partitions, { partition }) => !partition && partitions.length > TOGETHER;
+
+/** The partitions that are requested one by one. */
 function chosen(topic, { partition }) {
   const all = topic?.partitions ?? [];
   if (partition) return all.filter((each) => each.partition === Number(partition));
-  return all.length > TOGETHER ? all.slice(0, 1) : all;
+  return all.length > TOGETHER ? [] : all;
 }
 
 export default {
@@ -50,17 +54,25 @@ export default {
     return { topic: { path: `/api/topic?${question({ name })}` }, ...Object.fromEntries(records) };
   },
   view(documents, { parts: [name], choices, writes, live }) {
-    if (!name) return topicList(documents.topics, choices);
     const { topic } = documents;
+    if (!name || !isWide(topic.partitions, choices)) resetWide();
+    if (!name) return topicList(documents.topics, choices);
+    const controls = form(topic, choices, writes && produceButton(live, topic, resetWide));
+    const actions = writes && ((record) => resendButton(live, record, resetWide));
+    if (isWide(topic.partitions, choices)) {
+      const { status, records, isComplete } = readWide(topic, choices, LIMIT, byTime(choices));
+      return [controls, status, (isComplete || records.length > 0) && recordTable(records, choices, { actions })];
+    }
     const shown = chosen(topic, choices);
     const answers = shown.map(({ partition }) => documents[`records ${partition}`]).filter(Boolean);
     return [
-      form(topic, choices, shown, writes && produce(live, topic)),
+      controls,
       answers.length < shown.length && h('p', { class: 'waiting' }, `Reading ${count(shown.length - answers.length)} partitions…`),
-      answers.length > 0 && recordTable(byTime(answers, choices), choices),
+      answers.length > 0 && recordTable(answers.flatMap((answer) => answer.records).sort(byTime(choices)), choices, { actions }),
       shown.length === 1 && answers.length === 1 && further(answers[0], shown[0]),
     ];
   },
+  leave: resetWide,
 };
 
 const topicList = (topics, choices) => table({
@@ -73,18 +85,17 @@ const topicList = (topics, choices) => table({
 
 // What to show
 
-function form({ topic, partitions }, choices, shown, produceButton) {
-  const isTogether = partitions.length <= TOGETHER;
+function form({ topic, partitions }, choices, produce) {
   const anew = (chosen) => choose({ open: null, rows: null, ...chosen });
   const options = (pairs) => pairs.map(([value, text]) => h('option', { value }, text));
   return h('div', { class: 'choices' },
     h('label', null, 'Partition ', partitions.length > LISTED ? h('input', {
-      type: 'number', min: 0, max: partitions.length - 1, value: choices.partition ?? '0',
+      type: 'number', min: 0, max: partitions.length - 1, value: choices.partition ?? '', placeholder: 'all',
       onchange: ({ target }) => anew({ partition: target.value }),
     }) : h('select', {
-      value: choices.partition ?? (isTogether ? '' : String(shown[0].partition)),
+      value: choices.partition ?? '',
       onchange: ({ target }) => anew({ partition: target.value }),
-    }, isTogether && options([['', 'all']]), options(partitions.map(({ partition }) => [String(partition), partition])))),
+    }, options([['', 'all']]), options(partitions.map(({ partition }) => [String(partition), partition])))),
     h('label', null, 'From ', h('select', {
       value: choices.from ?? '',
       onchange: ({ target }) => anew({ from: target.value, at: target.value === 'time' ? Date.now() - HOUR : null }),
@@ -99,11 +110,11 @@ function form({ topic, partitions }, choices, shown, produceButton) {
     h('form', { key: 'key', onsubmit: (event) => searchKey(event, topic) },
       h('label', null, 'Key ', h('input', { type: 'text', name: 'key', spellcheck: 'false', autocomplete: 'off' })),
       ' ', h('button', null, 'Search the topic')),
-    !choices.from && h('label', null, h('input', {
+    !choices.from && !isWide(partitions, choices) && h('label', null, h('input', {
       type: 'checkbox', checked: !choices.still, onchange: ({ target }) => choose({ still: target.checked ? null : 1 }),
     }), ' live'),
     h('a', { href: place('topics', topic) }, 'Topic'),
-    produceButton);
+    produce);
 }
 
 function searchKey(event, topic) {
@@ -113,14 +124,10 @@ function searchKey(event, topic) {
 
 // What is there
 
-function byTime(answers, choices) {
-  const isNewest = !choices.from;
-  const direction = isNewest ? -1 : 1;
-  return answers.flatMap((answer) => answer.records).sort((a, b) => direction * (a.ts - b.ts || a.offset - b.offset));
-}
+const byTime = ({ from }) => (a, b) => (from ? 1 : -1) * (a.ts - b.ts || a.offset - b.offset);
 
-/** In the results of a search, each offset links to the records that follow it. */
-export function recordTable(rows, choices, { isSearch, hasTopics } = {}) {
+/** In the results of a search, each offset links to the records that follow it. `actions` returns the buttons of an open record. */
+export function recordTable(rows, choices, { isSearch, hasTopics, actions }) {
   const id = (row) => `${hasTopics ? `${row.topic}-` : ''}${row.partition}-${row.offset}`;
   const link = ({ topic, partition, offset }) => h('a', {
     href: place('messages', topic, { partition, from: 'offset', at: offset }),
@@ -130,17 +137,18 @@ export function recordTable(rows, choices, { isSearch, hasTopics } = {}) {
     return h('button', { class: 'opener', 'aria-expanded': String(isOpen), onclick: () => choose({ open: isOpen ? null : id(row) }) },
       schemaLabel(row.payloadSchemaId, row.payloadError), preview(row.payload, row.valueBase64, 200));
   };
-  return table({
-    noun: 'record', rows, choices, key: id, detail: (row) => choices.open === id(row) && detail(row),
-    columns: [
-      { title: 'Time', value: (row) => row.ts, cell: (row) => moment(row.ts, { precise: true }) },
-      ...(hasTopics ? [{ title: 'Topic', value: (row) => row.topic }] : []),
-      { title: 'Partition', isNumber: true, isMinor: true, value: (row) => row.partition },
-      { title: 'Offset', isNumber: true, isMinor: true, value: (row) => row.offset, cell: isSearch && link },
-      { title: 'Key', value: (row) => row.key, cell: (row) => [schemaLabel(null, row.keyError), preview(row.key, row.keyBase64, 30)] },
-      { title: 'Value', value: (row) => row.payload, cell: value },
-    ],
-  });
+  const columns = [
+    { title: 'Time', value: (row) => row.ts, cell: (row) => moment(row.ts, { precise: true }) },
+    ...(hasTopics ? [{ title: 'Topic', value: (row) => row.topic }] : []),
+    { title: 'Partition', isNumber: true, isMinor: true, value: (row) => row.partition },
+    { title: 'Offset', isNumber: true, isMinor: true, value: (row) => row.offset, cell: isSearch && link },
+    { title: 'Key', value: (row) => row.key, cell: (row) => [schemaLabel(null, row.keyError), preview(row.key, row.keyBase64, 30)] },
+    { title: 'Value', value: (row) => row.payload, cell: value },
+  ];
+  return [
+    exportControls(matching(rows, columns, choices.find)),
+    table({ noun: 'record', rows, choices, columns, key: id, detail: (row) => choices.open === id(row) && detail(row, actions) }),
+  ];
 }
 
 function schemaLabel(id, error) {
@@ -159,19 +167,19 @@ function preview(text, base64, length) {
   return h('code', null, text.length > length ? `${text.slice(0, length)}…` : text);
 }
 
-function detail(row) {
-  const { headers, key, keyBase64, keyByteCount, offset, partition, payload, payloadByteCount, ts, tstype, valueBase64 } = row;
+function detail(row, actions) {
+  const { key, keyBase64, keyByteCount, offset, partition, payload, payloadByteCount, ts, tstype, valueBase64 } = row;
   const line = (name, ...content) => h('div', null, h('dt', null, name), h('dd', null, content));
   const part = (name, { kind, text }, byteCount, note) => line([name, kind !== 'text' && h('p', null, kind)], note, h('pre', null, text),
     byteCount && h('p', null, `Truncated. The full size is ${size(byteCount)}.`));
-  // Names and values take turns.
-  const pairs = headers.flatMap((name, index) => (index % 2 === 0 ? [[name, headers[index + 1]]] : []));
   return h('dl', { class: 'record' },
     part('Value', readable(payload, valueBase64), payloadByteCount, schemaNote(row.payloadSchemaId, row.payloadError)),
     part('Key', readable(key, keyBase64), keyByteCount, schemaNote(row.keySchemaId, row.keyError)),
-    pairs.map(([name, value]) => part(`Header ${name}`, readable(value))),
+    headersOf(row).map(([name, value]) => part(
+      `Header ${headerName(name)}${name.byteCount ? '…' : ''}`, readableHeader(value), value.byteCount)),
     line('Position', `partition ${partition}, offset ${offset}`),
-    line('Time', moment(ts, { precise: true }), tstype === 'create' ? ', CreateTime' : ', LogAppendTime'));
+    line('Time', moment(ts, { precise: true }), tstype === 'create' ? ', CreateTime' : ', LogAppendTime'),
+    actions && line('Actions', actions(row)));
 }
 
 /** The way to what lies before and behind, in one partition. */
@@ -184,16 +192,3 @@ function further({ records, next, end }, { startOffset }) {
     next < end && go('Newer', next),
     h('span', { class: 'aside' }, `Offsets ${count(startOffset)} to ${count(end)} are retained.`));
 }
-
-const encodingHint = (subject) => `If the subject ${subject} exists, enter JSON. The latest schema encodes it.`;
-
-const produce = (live, { topic, partitions }) => button(live, {
-  name: 'Produce a message', path: '/api/records',
-  text: `Appends one record to ${topic}. All consumers of the topic can read it. This cannot be undone.`,
-  fields: [
-    { name: 'partition', label: 'Partition (default: chosen by key)', type: 'number', min: 0, max: partitions.length - 1, required: false },
-    { name: 'key', label: 'Key (optional)', required: false, hint: encodingHint(`${topic}-key`) },
-    { name: 'value', label: 'Value', isLong: true, hint: encodingHint(`${topic}-value`) },
-  ],
-  body: ({ partition, key, value }) => ({ topic, partition: partition === '' ? null : partition, key: key || null, value }),
-});

@@ -2,11 +2,13 @@
 
 import { question } from './address.js';
 import { ask, pause } from './live.js';
+import { few } from './text.js';
 
 /** A search pauses after this many further matches or characters. */
 const PAGE = { count: 100, length: 8e6 };
 /** Beyond these limits, the matches that were found first are dropped. */
 const KEPT = { count: 500, length: 32e6 };
+const STEP_COUNT_MAX = 1000;
 const STEP_TIMEOUT = 60_000;
 const STALL_INTERVAL = 500;
 
@@ -22,14 +24,19 @@ export class SearchRun {
   stall = null;
   #query;
   #changed;
+  #order;
   #stop = new AbortController();
   #keptLength = 0;
 
-  /** `query` has the parameters of `/api/search`. `changed` is called after each step. */
-  constructor(topics, query, changed) {
+  /**
+   * `query` has the parameters of `/api/search`. `changed` is called after each step. With the comparison `order`, the search never pauses,
+   * and keeps the records that sort first.
+   */
+  constructor(topics, query, changed, order) {
     this.topics = topics.map((name) => ({ name, cursor: null, searched: 0, total: null, skipped: [], error: null, isDone: false }));
     this.#query = query;
     this.#changed = changed;
+    this.#order = order;
   }
 
   /** Undefined at the end. */
@@ -49,7 +56,7 @@ export class SearchRun {
     this.#stop = new AbortController();
     const { signal } = this.#stop;
     Object.assign(this, { state: 'running', error: null });
-    const budget = { ...PAGE };
+    const budget = this.#order ? { count: Infinity, length: Infinity } : { ...PAGE };
     try {
       while (this.topic && budget.count > 0 && budget.length > 0) {
         this.#changed();
@@ -65,7 +72,8 @@ export class SearchRun {
   }
 
   async #step(topic, budget, signal) {
-    const query = { ...this.#query, topic: topic.name, limit: budget.count, ...(topic.cursor && { cursor: topic.cursor }) };
+    const limit = Math.min(budget.count, STEP_COUNT_MAX);
+    const query = { ...this.#query, topic: topic.name, limit, ...(topic.cursor && { cursor: topic.cursor }) };
     let step;
     try {
       const options = { signal: AbortSignal.any([signal, AbortSignal.timeout(STEP_TIMEOUT)]) };
@@ -84,6 +92,10 @@ export class SearchRun {
     topic.skipped.push(...step.skipped);
     this.stall = topic.isDone ? null : step.stall;
     for (const record of step.records) this.#keep(record, budget);
+    if (this.#order) this.records.sort(this.#order);
+    while (this.records.length > KEPT.count || this.#keptLength > KEPT.length) {
+      this.#keptLength -= (this.#order ? this.records.pop() : this.records.shift()).length;
+    }
   }
 
   #keep(record, budget) {
@@ -93,6 +105,15 @@ export class SearchRun {
     this.#keptLength += length;
     budget.count -= 1;
     budget.length -= length;
-    while (this.records.length > KEPT.count || this.#keptLength > KEPT.length) this.#keptLength -= this.records.shift().length;
   }
 }
+
+/** What was not searched, and why. */
+export const gaps = ({ error, stall, topics }) => [
+  error && `Error: ${error}`,
+  stall && `No progress: ${stall}`,
+  ...topics.flatMap((topic) => [
+    topic.error && `Skipped ${topic.name}: ${topic.error}`,
+    topic.skipped.length > 0 && ['Skipped partitions without a leader: ', few(topic.skipped, (number) => `${topic.name}-${number}`, 10)],
+  ]),
+].filter(Boolean);

@@ -3,9 +3,10 @@
 import { place, redraw } from './address.js';
 import { h } from './dom.js';
 import { recordTable } from './messages.js';
+import { resendButton } from './record-changes.js';
 import { queryOf, searchForm } from './search-form.js';
-import { SearchRun } from './search-run.js';
-import { count, counted, few } from './text.js';
+import { gaps, SearchRun } from './search-run.js';
+import { count, counted } from './text.js';
 
 /** `{ address, draft, run }` of the query that is shown. */
 let current = null;
@@ -13,14 +14,15 @@ let current = null;
 export default {
   title: () => 'Search records',
   sources: () => ({ topics: { path: '/api/topics', every: 30_000, optional: true } }),
-  view({ topics = [] }, { choices }) {
+  view({ topics = [] }, { choices, writes, live }) {
     const query = queryOf(choices);
     // A link that only names the topic fills in the form.
     if (current?.address !== place('search', query)) show(query, Object.keys(query).length > 1);
     const { draft, run } = current;
     return [
       searchForm(query, draft, topics, submit),
-      run ? results(run, choices) : h('p', { class: 'empty' }, 'A record must meet all the conditions that you fill in.'),
+      run ? results(run, choices, writes && ((record) => resendButton(live, record)))
+        : h('p', { class: 'empty' }, 'A record must meet all the conditions that you fill in.'),
     ];
   },
   leave() {
@@ -46,7 +48,7 @@ function submit(query) {
   redraw();
 }
 
-function results(run, choices) {
+function results(run, choices, actions) {
   const { state, records, matchCount, topics } = run;
   const problems = gaps(run);
   const isRunning = state === 'running';
@@ -64,7 +66,9 @@ function results(run, choices) {
       `Keys or values that could not be decoded: ${count(run.undecodedCount)}. They were searched raw, so matches may be missing.`)),
     matchCount > records.length && h('p', { key: 'dropped', class: 'aside' },
       `The first ${count(matchCount - records.length)} matches are no longer shown. Narrow the search to see them.`),
-    records.length > 0 && recordTable(records, { ...choices, rows: records.length }, { isSearch: true, hasTopics: topics.length > 1 }));
+    records.length > 0 && recordTable(records, { ...choices, rows: records.length }, {
+      isSearch: true, hasTopics: topics.length > 1, actions,
+    }));
 }
 
 const sum = (topics, value) => topics.reduce((total, topic) => total + value(topic), 0);
@@ -83,13 +87,3 @@ function tally({ matchCount, topics, topic }) {
   const position = topic && topics.length > 1 ? `, at topic ${topics.indexOf(topic) + 1} of ${topics.length}` : '';
   return `${found} ${counted(searched, 'record')}${position}`;
 }
-
-/** What was not searched, and why. */
-const gaps = ({ error, stall, topics }) => [
-  error && `Error: ${error}`,
-  stall && `No progress: ${stall}`,
-  ...topics.flatMap((topic) => [
-    topic.error && `Skipped ${topic.name}: ${topic.error}`,
-    topic.skipped.length > 0 && ['Skipped partitions without a leader: ', few(topic.skipped, (number) => `${topic.name}-${number}`, 10)],
-  ]),
-].filter(Boolean);

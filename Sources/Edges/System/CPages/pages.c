@@ -96,6 +96,12 @@ static const unsigned char plot_js[] = {
 static const unsigned char quotas_js[] = {
 #embed "../../Console/Pages/quotas.js"
 };
+static const unsigned char record_changes_js[] = {
+#embed "../../Console/Pages/record-changes.js"
+};
+static const unsigned char record_export_js[] = {
+#embed "../../Console/Pages/record-export.js"
+};
 static const unsigned char replicas_js[] = {
 #embed "../../Console/Pages/replicas.js"
 };
@@ -138,6 +144,12 @@ static const unsigned char topics_js[] = {
 static const unsigned char users_js[] = {
 #embed "../../Console/Pages/users.js"
 };
+static const unsigned char visible_js[] = {
+#embed "../../Console/Pages/visible.js"
+};
+static const unsigned char wide_topic_js[] = {
+#embed "../../Console/Pages/wide-topic.js"
+};
 
 #define PAGE(name, bytes) {name, bytes, sizeof bytes}
 static const ApusPage pages[] = {
@@ -152,7 +164,8 @@ static const ApusPage pages[] = {
   PAGE("search-form.js", search_form_js), PAGE("search-run.js", search_run_js), PAGE("search.js", search_js),
   PAGE("stories.js", stories_js), PAGE("style.css", style_css), PAGE("subscriptions.js", subscriptions_js), PAGE("table.js", table_js),
   PAGE("text.js", text_js), PAGE("topic-changes.js", topic_changes_js), PAGE("topic.js", topic_js), PAGE("topics.js", topics_js),
-  PAGE("users.js", users_js),
+  PAGE("users.js", users_js), PAGE("visible.js", visible_js), PAGE("wide-topic.js", wide_topic_js),
+  PAGE("record-changes.js", record_changes_js), PAGE("record-export.js", record_export_js),
 };
 
 int apus_page_count(void) { return sizeof pages / sizeof pages[0]; }

@@ -32,10 +32,7 @@ struct DumpOutput: ~Copyable {
   }
 
   private mutating func object(_ type: String, _ members: [(String, JSONValue)]) {
-    self.output.append { output in
-      JSONValue.object([("type", .string(type))] + members).append(to: &output)
-      output.append(UInt8(ascii: "\n"))
-    }
+    self.output.line(JSONValue.object([("type", .string(type))] + members).text)
   }
 
   /// Something that is not as it must be. Shown where it was found, and to the person.

@@ -9,12 +9,14 @@ struct DeadLetterBatch {
   private let source: TopicPartition
   private let time: Timestamp
   private let byteCountMax: Int
+  private let copiesRecords: Bool
   private let workspace: RecordWorkspace = RecordWorkspace()
   private var builder: RecordBatchBuilder = RecordBatchBuilder()
   /// The offsets that the batch stands for.
   private(set) var ranges: [Range<Offset>] = []
 
-  init(group: String, source: TopicPartition, time: Timestamp, byteCountMax: Int) {
+  init(group: String, source: TopicPartition, time: Timestamp, byteCountMax: Int, copiesRecords: Bool) {
+    self.copiesRecords = copiesRecords
     (self.group, self.source, self.time, self.byteCountMax) = (group, source, time, byteCountMax)
   }
 
@@ -32,7 +34,9 @@ struct DeadLetterBatch {
           record = try? records?.next()
         }
         while record?.offset ?? offset < offset { record = try? records?.next() }
-        guard try self.add(offset, letter, copying: record?.offset == offset ? record : nil) else { break filling }
+        let original: RecordView? = record?.offset == offset ? record : nil
+        let omission: String? = self.copiesRecords && original == nil ? "The record has been deleted or cannot be decoded." : nil
+        guard try self.add(offset, letter, copying: original, omission: omission) else { break filling }
         offset = offset + 1
       }
     }
@@ -40,7 +44,7 @@ struct DeadLetterBatch {
   }
 
   /// Returns false if the letter has to go into the next batch. A record that is too large for any batch is not copied.
-  private mutating func add(_ offset: Offset, _ letter: DeadLetters, copying record: RecordView?) throws -> Bool {
+  private mutating func add(_ offset: Offset, _ letter: DeadLetters, copying record: RecordView?, omission: String? = nil) throws -> Bool {
     let origin: KeyValuePairs<String, String> = [
       "topic": self.source.topic, "partition": "\(self.source.partition)", "offset": "\(offset)", "group": self.group,
       "delivery.count": "\(letter.deliveryCount)",
@@ -48,12 +52,16 @@ struct DeadLetterBatch {
     ]
     var headers: [RecordHeader] = record.map { Array($0.headers) } ?? []
     for (name, value) in origin { headers.append(RecordHeader(key: "__dlq.errors.\(name)", value: ByteBuffer(string: value))) }
+    if let omission { headers.append(RecordHeader(key: "__dlq.errors.omitted", value: ByteBuffer(string: omission))) }
     let byteCount: Int =
       self.builder.uncompressedByteCount
       + RecordBatchBuilder.maximumByteCount(
         keyByteCount: record?.key?.readableBytes ?? 0, valueByteCount: record?.value?.readableBytes ?? 0, headers: headers)
     if !self.builder.isEmpty, byteCount > min(self.byteCountMax, 1 << 20) { return false }
-    if record != nil, byteCount > self.byteCountMax { return try self.add(offset, letter, copying: nil) }
+    if record != nil, byteCount > self.byteCountMax {
+      let reason: String = "The record needs \(byteCount) bytes, but this topic's limit is \(self.byteCountMax)."
+      return try self.add(offset, letter, copying: nil, omission: reason)
+    }
     try self.builder.append(timestamp: self.time, key: record?.key, value: record?.value, headers: headers)
     return true
   }

@@ -2,6 +2,7 @@
 
 import json
 import re
+import struct
 import urllib.request
 
 import pytest
@@ -9,6 +10,7 @@ from confluent_kafka import KafkaError, Producer
 
 from Harness.mirror import Mirror
 from Harness.ports import free_ports
+from Harness.raw import header
 from Harness.waiting import wait_until
 from sites import (
     assert_copied,
@@ -116,6 +118,11 @@ def test_a_copy_is_read_only_and_says_why(mirror, topic):
     producer.flush()
     producer.abort_transaction(30)
     assert errors == [KafkaError.POLICY_VIOLATION]
+    with mirror.copy.connect(mirror.copy.nodes[1]) as connection:
+        # WriteTxnMarkers, as `kafka-transactions.sh abort` sends it.
+        marker = struct.pack(">qh?BB", 1, 0, False, 2, len(topic) + 1) + topic.encode() + struct.pack(">BiBiB", 2, 0, 0, 0, 0)
+        connection.send(header(27, 1) + b"\0\2" + marker + b"\0")
+        assert connection.receive()[1][-6:-4] == struct.pack(">h", KafkaError.POLICY_VIOLATION)
     for command in ["produce", topic], ["topic", "alter", topic, "--partitions", 2]:
         assert f"read-only copy of mirror '{topic}'" in mirror.copy.apus(*command, input="c\n", check=False).stderr
     assert mirror.copy.apus("topic", "delete-records", topic, "--all", check=False).returncode == 1

@@ -30,6 +30,9 @@ extension RequestContext {
     return access.isDeclaredNode
   }
 
+  /// Whether a WriteTxnMarkers request is from Apus's or Kafka's coordinator, and not from an administrator.
+  var isFromTransactionCoordinator: Bool { self.clientID?.hasPrefix("broker-") == true && self.hasClusterAction }
+
   /// An unknown resource type passes, and the handler rejects it.
   func authorizeConfigs(_ operation: AclOperation, resourceType: Int8, name: String) throws(ApiError) {
     guard let kind = ConfigResource.Kind(rawValue: resourceType) else { return }

@@ -24,7 +24,7 @@ final class TransactionMarkerWriter: Sendable {
         coordinatorEpoch: marker.coordinatorEpoch, transactionVersion: marker.transactionVersion)
       for topic in marker.topics { ends += topic.partitionIndexes.map { (end, TopicPartition(topic.name, PartitionID($0))) } }
     }
-    self.end(ends) { codes in
+    self.end(ends, isFromCoordinator: context.isFromTransactionCoordinator) { codes in
       var codes = codes.map { $0.forMarkerResponse }[...]
       context.respond(
         WriteTxnMarkersResponse(
@@ -41,7 +41,9 @@ final class TransactionMarkerWriter: Sendable {
   }
 
   /// Writes markers to partitions that this broker leads. `done` gets a code for each once they are committed, in their order.
-  func end(_ ends: [(TransactionMarker, TopicPartition)], _ done: @escaping @Sendable ([ErrorCode]) -> Void) {
+  func end(
+    _ ends: [(TransactionMarker, TopicPartition)], isFromCoordinator: Bool = true, _ done: @escaping @Sendable ([ErrorCode]) -> Void
+  ) {
     let collector = ResponseCollector<ErrorCode>(count: ends.count, done)
     let catalog = self.cache.catalog
     for (place, (marker, name)) in ends.enumerated() {
@@ -71,7 +73,7 @@ final class TransactionMarkerWriter: Sendable {
         partition.carryOut(effects)
         switch result {
         // A mirrored topic has only its source's markers. A transaction can still name it, and must be able to end.
-        case .failure(let refusal) where refusal.code == .policyViolation: collector.note(.none, at: place)
+        case .failure(let refusal) where refusal.code == .policyViolation && isFromCoordinator: collector.note(.none, at: place)
         case .failure(let refusal): collector.note(refusal.code, at: place)
         case .success where self.node.environment.makes(.countsMarkersEarly): collector.note(.none, at: place)
         case .success(let end): partition.awaitCommit(.commit(CommitWait { collector.note($0, at: place) }), end)

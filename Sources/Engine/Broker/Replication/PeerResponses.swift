@@ -59,7 +59,7 @@ extension ErrorCode {
   var forMarkerResponse: ErrorCode {
     switch self {
     case .none, .unknownTopicOrPartition, .notEnoughReplicas, .notEnoughReplicasAfterAppend, .requestTimedOut, .kafkaStorageError,
-      .invalidProducerEpoch, .transactionCoordinatorFenced, .invalidRequest, .invalidTopicException:
+      .invalidProducerEpoch, .transactionCoordinatorFenced, .invalidRequest, .invalidTopicException, .policyViolation:
       self
     default: .notLeaderOrFollower
     }

@@ -45,6 +45,15 @@ def test_a_dead_letter_names_its_origin(broker, topic, copies):
         assert len(causes) == 2
 
 
+def test_a_letter_says_why_its_value_is_missing(broker, topic):
+    with copying_queue(broker, topic) as queue:
+        queue.admin.create_topic(f"dlq.{topic}", config=ENABLED | {"max.message.bytes": "2000"})
+        queue.write(["x" * 5000])
+        take(queue.worker(EXPLICIT), 1, lambda _: REJECT)
+        (letter,) = dead_letters(queue)
+        assert letter.value() is None and b"limit is 2000" in dict(letter.headers())["__dlq.errors.omitted"]
+
+
 def test_a_missing_topic_is_created_if_enabled(start):
     with copying_queue(start(FEW_PARTITIONS | AUTO_CREATE), "jobs") as queue:
         queue.write(["bad"])
@@ -99,6 +108,12 @@ def test_a_worker_needs_no_rights_on_the_dead_letter_topic(tmp_path, target):
             wait_until(lambda node=node: "alice" in cluster.apus("acl", "list", bootstrap=node.address).stdout, "the ACLs")
         if target == "remote":
             queue.admin.create_topic("dlq.jobs", config=ENABLED, replica_assignment=[[3 - cluster.leader("jobs", 0)]])
+            cluster.apus("quota", "set", "--user", "node", "producer_byte_rate=1")
         queue.write(["good", "bad"])
-        take(queue.worker(cluster.librdkafka("alice") | EXPLICIT), 2, decide)
+        worker = queue.worker(cluster.librdkafka("alice") | EXPLICIT)
+        take(worker, 2, decide)
         assert values(dead_letters(queue)) == ["bad"]
+        # The quota of the brokers' own user would hold back a second letter for minutes.
+        queue.write(["bad"])
+        take(worker, 1, decide)
+        assert values(dead_letters(queue)) == ["bad", "bad"]

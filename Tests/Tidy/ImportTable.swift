@@ -7,9 +7,11 @@ enum ImportTable {
   private static let formats = ["Compression", "JSON", "Protobuf", "Records", "Wire"]
   private static let cores = [
     "Election", "Raft", "ElectionVariants", "AccessControl", "ConfigCore", "Metadata", "Replication", "Groups", "Transactions",
-    "Shares", "LogCore", "Tiering", "Telemetry", "Mirroring", "Schemas", "Subjects", "Takeover",
+    "Shares", "LogCore", "Tiering", "Telemetry", "Mirroring", "Schemas", "Subjects", "Takeover", "Auditing",
   ]
-  private static let engine = ["Environment", "Storage", "Peers", "RemoteLog", "Mirrors", "MetadataRecords", "Controller", "Broker"]
+  private static let engine = [
+    "Environment", "Storage", "Peers", "RemoteLog", "Mirrors", "MetadataRecords", "AuditedRequests", "Controller", "Broker",
+  ]
   private static let edges = [
     "TLS", "HTTPRequests", "SASL", "NIOServer", "NIONetwork", "PosixDisk", "Observability", "KafkaClient", "Console", "ObjectStores",
     "SchemaRegistry", "HostAddresses",
@@ -39,6 +41,7 @@ enum ImportTable {
     "Takeover": ["Base", "Model", "ConfigCore", "Metadata"],
     "Schemas": ["Base", "JSON", "Protobuf"],
     "Subjects": ["Base", "Model", "JSON", "AccessControl", "Schemas"],
+    "Auditing": ["Base", "Model", "JSON"],
     "Election": ["Base", "Model"],
     "Raft": ["Base", "Model", "Election"],
     "ElectionVariants": ["Base", "Model", "Election"],
@@ -50,6 +53,7 @@ enum ImportTable {
     "Mirrors": Set(
       Self.ground + ["Records", "Wire", "AccessControl", "ConfigCore", "Metadata", "Mirroring", "Environment", "Peers", "NIOCore"]),
     "MetadataRecords": ["Model", "Wire", "AccessControl", "ConfigCore", "Metadata", "NIOCore"],
+    "AuditedRequests": ["Model", "Wire", "AccessControl", "ConfigCore", "Auditing", "Mirrors", "NIOCore"],
     "Controller": [
       "Base", "Model", "Compression", "JSON", "Wire", "Records", "Election", "Raft", "ConfigCore", "Metadata", "LogCore", "Storage",
       "Environment", "Peers", "NIOCore", "AccessControl", "MetadataRecords",
@@ -98,6 +102,7 @@ enum ImportTable {
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "NIONetwork", "Observability",
       "KafkaClient", "Console", "CommandSupport", "NIOCore", "AccessControl", "TLS", "SASL", "HTTPRequests", "Tiering", "Telemetry",
       "RemoteLog", "Environment", "ObjectStores", "CPosix", "Mirroring", "Mirrors", "Schemas", "SchemaRegistry", "MetadataRecords",
+      "Auditing",
     ],
     "LoadGenerator": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "KafkaClient", "CommandSupport", "Histogram", "NIOCore", "NIOPosix",
@@ -107,6 +112,7 @@ enum ImportTable {
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "Environment", "NIONetwork", "PosixDisk",
       "CPosix", "Observability", "KafkaClient", "Console", "BuildInfo", "CommandSupport", "ClusterAdmin", "LoadGenerator", "ArgumentParser",
       "Logging", "NIOCore", "AccessControl", "TLS", "SASL", "Mirroring", "Mirrors", "Schemas", "SchemaRegistry", "ObjectStores",
+      "Auditing",
     ],
     "DiskCommands": [
       "Base", "Model", "Compression", "JSON", "Records", "Wire", "ConfigCore", "Metadata", "LogCore", "Environment", "Storage",

@@ -82,6 +82,7 @@ public struct BrokerConfig: Sendable, Hashable {
   public var security: SecurityConfig
   public var console: ConsoleConfig
   public var monitoring: MonitoringConfig
+  public var audit: AuditConfig
   public var groups: GroupConfig
   public var shares: ShareConfig
   public var transactions: TransactionConfig
@@ -111,6 +112,7 @@ public struct BrokerConfig: Sendable, Hashable {
     self.networkThreads = reader.isSet(Keys.network.numNetworkThreads) ? try reader.read(Keys.network.numNetworkThreads) : nil
     self.security = try SecurityConfig(reader, listeners: listeners, cluster: self.cluster)
     self.monitoring = try MonitoringConfig(reader)
+    self.audit = try AuditConfig(reader)
     self.console = try ConsoleConfig(reader, security: self.security, listeners: listeners)
     self.requestBytesMax = try reader.read(Keys.network.socketRequestMaxBytes)
     let (receiveBuffer, sendBuffer) = (Keys.network.socketReceiveBufferBytes, Keys.network.socketSendBufferBytes)

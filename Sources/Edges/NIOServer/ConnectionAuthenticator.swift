@@ -107,7 +107,9 @@ final class ConnectionAuthenticator: ConnectionFront, @unchecked Sendable {
     case .fail(let failure):
       connection.holdRequests(true)
       self.deadline.take()?.cancel()
-      self.report(.authenticationFailed(connection.client, self.release == nil ? .reauthentication : .login, reason: failure.reason))
+      var client: ClientContext = connection.client
+      if self.release != nil, let user = failure.claimedUser { client.principal = Principal(user: user) }
+      self.report(.authenticationFailed(client, self.release == nil ? .reauthentication : .login, reason: failure.reason))
       self.loop.eventLoop.scheduleTask(in: TimeAmount(failure.delay)) {
         self.connection?.deliver(failure.response.map { Answer($0) }, slot: slot)
         self.connection?.close(reason: failure.reason)

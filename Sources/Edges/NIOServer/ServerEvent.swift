@@ -13,6 +13,7 @@ public enum ServerEvent: Sendable {
   case acceptFailed(listener: String, reason: String)
   /// The connection has its principal.
   case authenticated(ClientContext, AuthenticationStage)
+  /// After a wrong password, the principal is the one that the client claimed.
   case authenticationFailed(ClientContext, AuthenticationStage, reason: String)
 }
 

@@ -38,6 +38,7 @@ public final class Broker: RequestHandler {
   public var environment: any Environment { self.node.environment }
   public var config: BrokerConfig { self.node.config }
   public var dynamicConfig: DynamicConfigPublisher { self.node.dynamicConfig }
+  public var audit: (any AuditRecorder)? { self.node.audit }
   public var clusterID: String { self.node.clusterID }
   public var controller: ControllerDriver { self.shared.controller }
 
@@ -59,7 +60,8 @@ public final class Broker: RequestHandler {
     environment: any Environment, staticConfig: StaticConfig, endpoints: [Listener]? = nil, controllerEndpoints: [Listener]? = nil,
     clusterID: String? = nil, isFirst: Bool = false, leadership: Leadership = .votes, events: any BrokerEvents,
     logLevels: (any LogLevels)? = nil, openFilesMax: OpenFileLimit = OpenFileLimit(),
-    securityAdmin: SecurityAdminSetup = SecurityAdminSetup(), nodePrincipals: [Principal] = [], addressHost: (any AddressHost)? = nil
+    securityAdmin: SecurityAdminSetup = SecurityAdminSetup(), nodePrincipals: [Principal] = [], addressHost: (any AddressHost)? = nil,
+    audit: (any AuditRecorder)? = nil
   ) throws(BrokerStartError) -> Broker {
     let config: BrokerConfig
     do { config = try BrokerConfig(BrokerConfigLayers(staticConfig: staticConfig)) } catch { throw .config(error) }
@@ -105,7 +107,7 @@ public final class Broker: RequestHandler {
       denials: DenialLog(events: events) { _ = environment.schedule(after: $0, $1) })
     let node = NodeContext(
       environment: environment, config: config, staticConfig: staticConfig, clusterID: properties.clusterID, incarnationID: incarnationID,
-      events: events, authorization: authorization)
+      events: events, authorization: authorization, audit: audit)
     return Broker(
       SharedServer(
         node: node, controller: controller, metadata: metadata, directories: directories, logLevels: logLevels,
@@ -255,6 +257,7 @@ public final class Broker: RequestHandler {
     case .broker: self.brokerServer?.disconnected(client)
     case .controller: self.controllerServer?.disconnected(client)
     }
+    self.shared.apis.auditor?.disconnected(client)
     self.node.quotas.disconnected(client.connectionID)
     for fetch in self.shared.connectionWaits.take(connectionID: client.connectionID) { fetch.abandon() }
     self.shared.connectionWaits.implicitSessions.end(connectionID: client.connectionID)

@@ -25,6 +25,7 @@ struct Node {
   private let broker: Broker
   private let lanes: WorkLanes
   private let console: NodeConsole?
+  private let audit: AuditLog?
   /// The addresses that are bound, in the order of `listeners`, those of the controller last.
   let bound: [ListenerAddress]
 
@@ -49,8 +50,10 @@ struct Node {
     let metrics = EventMetrics(listeners: config.broker.security.listeners)
     let flight = NodeFlight(directory: config.broker.metadataLogDirectory, node: config.broker.nodeID)
     CrashRecorder.install { flight.writeCrash("crashed with signal \($0)") }
+    let audit: AuditLog? = AuditLog(config.broker, log: log)
+    self.audit = audit
     let events = NodeEvents(
-      log: NamedEventLogs(logLevels), metrics: metrics, flight: flight, status: status, failureLog: security.failureLog)
+      log: NamedEventLogs(logLevels), metrics: metrics, flight: flight, status: status, failureLog: security.failureLog, audit: audit)
     var limits = ServerLimits(config.broker, log: log)
     // The rest is for what must not wait for a client to leave: votes, checkpoints, connections to other nodes, the console.
     limits.descriptorsMax = descriptorsMax - descriptorsMax / 16
@@ -66,6 +69,7 @@ struct Node {
       let listeners: [Listener]
       (self.bound, listeners, self.broker) = try Self.open(
         config, identity, security, server, lanes, events, log, logLevels, descriptorsMax)
+      try audit?.start()
       self.console = try NodeConsole.open(
         config.broker, self.broker, NodeMetrics(self.broker, server, metrics, security.certificates), flight, listeners: listeners,
         log: log, backend: backend, security: security)
@@ -144,7 +148,7 @@ struct Node {
         environment: environment, staticConfig: config.settings,
         endpoints: endpoints.listeners, controllerEndpoints: endpoints.controllers, clusterID: identity.clusterID,
         isFirst: identity.isFirst, events: events, logLevels: logLevels, openFilesMax: openFilesMax, securityAdmin: security.admin,
-        nodePrincipals: security.nodePrincipals, addressHost: addressHost)
+        nodePrincipals: security.nodePrincipals, addressHost: addressHost, audit: events.audit)
     } catch {
       throw StartError(error)
     }
@@ -167,6 +171,7 @@ struct Node {
     self.console?.stop()
     self.server.stopAccepting()
     self.server.closeConnections(grace: .seconds(2))
+    self.audit?.stop()
     self.lanes.stop()
     self.server.stop(grace: .zero)
   }
@@ -178,6 +183,7 @@ extension Node {
     self.console?.stop()
     self.server.stopAccepting()
     self.server.closeConnections(grace: .zero)
+    self.audit?.stop()
   }
 }
 

@@ -79,7 +79,7 @@ struct ClientQuotaTests {
     #expect(try alice.ask(node, request, version: version)?.throttleTimeMs == 0)
   }
 
-  @Test(arguments: ["broker-1-handover", "broker-2-handover", "broker-1-repair", "broker-1-fetcher-0", ""])
+  @Test(arguments: ["broker-1-handover", "broker-2-handover", "broker-1-repair", "broker-1-fetcher-0", "broker-1-dead-letters", ""])
   func aClientIDDoesNotEscape(clientID: String) throws {
     let node = try self.node(.producerByteRate, 1_000)
     try self.set(.consumerByteRate, 1_000, on: node)

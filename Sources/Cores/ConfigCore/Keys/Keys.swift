@@ -7,6 +7,7 @@ public enum Keys {
   public static let network: NetworkKeys = NetworkKeys()
   public static let console: ConsoleKeys = ConsoleKeys()
   public static let monitoring: MonitoringKeys = MonitoringKeys()
+  public static let audit: AuditKeys = AuditKeys()
   public static let requests: RequestKeys = RequestKeys()
   public static let log: LogKeys = LogKeys()
   public static let tiering: TieringKeys = TieringKeys()
@@ -27,7 +28,7 @@ public enum Keys {
   static var brokerGroups: [any KeyGroup] {
     [
       self.node, self.cluster, self.leaderPolicy, self.network, self.console, self.requests, self.log, self.replication, self.groups,
-      self.monitoring, self.repair,
+      self.monitoring, self.repair, self.audit,
       self.shares, self.transactions, self.ssl, self.sasl, self.access, self.tokens, self.tiering, self.unused,
     ]
   }

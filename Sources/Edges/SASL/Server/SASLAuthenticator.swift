@@ -118,6 +118,7 @@ public final class SASLAuthenticator {
     var failure = SASLFailure(kind: self.principal == nil ? .authentication : .reauthentication, reason: cause.description, delay: .zero)
     guard case .close(let rejection, let delay) = decision else { return .fail(failure) }
     failure.delay = delay
+    failure.claimedUser = cause.claimedUser
     let mechanism = self.mechanism?.rawValue ?? "SASL"
     let user = Text.quoted(self.principal?.name ?? "")
     var enabled = self.server.settings.mechanisms

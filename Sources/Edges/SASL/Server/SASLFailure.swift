@@ -14,4 +14,6 @@ public struct SASLFailure: Sendable {
   /// A whole frame, to send after `delay` and before closing.
   public var response: ByteBuffer?
   public var delay: Duration
+  /// The existing user whose password was wrong.
+  public var claimedUser: String?
 }

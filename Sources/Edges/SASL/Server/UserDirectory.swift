@@ -48,6 +48,12 @@ final class UserDirectory: Sendable {
   }
 
   func rejection(of user: String, exists: Bool, needsMetadata: Bool = true) -> SASLError {
+    var error: SASLError = self.error(for: user, exists: exists, needsMetadata: needsMetadata)
+    if exists { error.claimedUser = user }
+    return error
+  }
+
+  private func error(for user: String, exists: Bool, needsMetadata: Bool) -> SASLError {
     // It may be a delegation token's HMAC in the wrong place.
     let isLong: Bool = !exists && user.utf8.count > 64
     let name = isLong ? "\(Text.quoted(String(user.unicodeScalars.prefix(8)) + "...")) of \(user.utf8.count) bytes" : Text.quoted(user)

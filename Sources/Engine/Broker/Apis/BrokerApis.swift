@@ -36,6 +36,7 @@ final class BrokerApis: Sendable {
   let txnOffsetCommit: TxnOffsetCommitApi
   let markerWriter: TransactionMarkerWriter
   private let node: NodeContext
+  private let cache: MetadataCache
   private let prompts: ClientPrompts?
 
   init(
@@ -48,6 +49,7 @@ final class BrokerApis: Sendable {
     (self.telemetry, self.prompts) = (services.telemetry, services.prompts)
     (self.forwarding, self.topicCreator) = (services.forwarding, services.topicCreator)
     let (producerIDs, fetchSessions): (ProducerIDBlock, FetchSessions) = (services.producerIDs, services.fetchSessions)
+    self.cache = cache
     self.activity = ActivityApi(node: node, cache: cache, telemetry: self.telemetry, coordinators: coordinators, latest: services.activity)
     self.floating = services.addresses?.connections
     self.produce = ProduceApi(
@@ -96,12 +98,32 @@ final class BrokerApis: Sendable {
         return context.close(reason: "the broker's metadata updates are stalled")
       }
       if self.node.quotas.isEnabled {
-        return try QuotaDispatcher.dispatch(route, context, body: body, node: self.node) { charged throws(WireError) in
+        return try QuotaDispatcher.dispatch(route, context, body: body, node: self.node, cache: self.cache) { charged throws(WireError) in
           try route.dispatch(to: self, charged, body: body, frame: frame)
         }
       }
       try route.dispatch(to: self, context, body: body, frame: frame)
     }
+  }
+
+  func handleProduce(_ context: RequestContext, _ request: ProduceRequest) {
+    self.common.auditor?.noteAccess(context, request)
+    self.produce.handleProduce(context, request)
+  }
+
+  func handleFetch(_ context: RequestContext, _ request: FetchRequest) {
+    self.common.auditor?.noteAccess(context, request)
+    self.fetch.handleFetch(context, request)
+  }
+
+  func handleMetadata(_ context: RequestContext, _ request: MetadataRequest) {
+    self.common.auditor?.noteAccess(context, request)
+    self.topicMetadata.handleMetadata(context, request)
+  }
+
+  func handleShareFetch(_ context: RequestContext, _ request: ShareFetchRequest) {
+    self.common.auditor?.noteAccess(context, request)
+    self.shares.fetch.handleShareFetch(context, request)
   }
 
   func handleDescribeCluster(_ context: RequestContext, _ request: DescribeClusterRequest) {

@@ -6,6 +6,7 @@ import Environment
 final class CommonApis: Sendable {
   let routes = RouteTable()
   let rejector: RequestRejector
+  let auditor: RequestAuditor?
   let router: RequestRouter
   let apiVersions: ApiVersionsApi
   let loggers: LoggerConfigs
@@ -20,7 +21,9 @@ final class CommonApis: Sendable {
   ) {
     self.rejector = RequestRejector(node: node)
     self.apiVersions = ApiVersionsApi(node: node, cache: cache, quorum: quorum, routes: self.routes)
-    self.router = RequestRouter(node: node, routes: self.routes, rejector: self.rejector, apiVersions: self.apiVersions)
+    self.auditor = RequestAuditor(node: node, cache: cache)
+    self.router = RequestRouter(
+      node: node, routes: self.routes, rejector: self.rejector, apiVersions: self.apiVersions, auditor: self.auditor)
     self.loggers = LoggerConfigs(node: node, logLevels: logLevels)
     self.configs = DescribeConfigsApi(node: node, cache: cache, loggers: self.loggers)
     self.securityDescribe = SecurityDescribeApis(cache: cache, hasAuthorizer: node.authorization.authorizer != nil)

@@ -23,6 +23,7 @@ final class DescribeClusterApi: Sendable {
   }
 
   func handleDescribeCluster(_ context: RequestContext, _ request: DescribeClusterRequest) {
+    if !request.auditQuery.isEmpty { return AuditQueryApi.handle(context, request, log: self.node.audit) }
     if context.client.role == .controller, context.access?.allowsCluster(.alter) == false {
       return context.reject(request, .denied(.alter, .cluster))
     }

@@ -1,4 +1,5 @@
 import AccessControl
+import Auditing
 import ConfigCore
 import Environment
 import Metadata
@@ -53,12 +54,21 @@ final class TopicCreator: Sendable {
     for name in names { rejected[name] = .topicAuthorizationFailed }
     for name in allowed { rejected[name] = .leaderNotAvailable }
     for name in admitted { rejected[name] = nil }
+    if self.node.audit != nil {
+      for name in names where rejected[name] == .topicAuthorizationFailed { self.audit(name, .topicAuthorizationFailed, context) }
+    }
     if admitted.isEmpty { return answer(rejected) }
     self.createTopics(admitted, as: context.access == nil ? nil : context) { [rejected] problems in
+      for name in admitted { self.audit(name, problems[name]?.code ?? .none, context) }
       // The client asks again where nobody has decided; the topic may be there by then.
       let codes = problems.mapValues { $0.code == .requestTimedOut || $0.code == .throttlingQuotaExceeded ? .leaderNotAvailable : $0.code }
       answer(codes.merging(rejected) { $1 })
     }
+  }
+
+  private func audit(_ topic: String, _ code: ErrorCode, _ context: RequestContext) {
+    self.node.audit?.record(
+      .changes, by: AuditClient(context.client, clientID: context.clientID), AuditEvent("AutoCreateTopic", "topic", topic, code))
   }
 
   /// Creates topics that this broker itself needs, or its client. `answer` gets the names of those that are not there after it, and why.

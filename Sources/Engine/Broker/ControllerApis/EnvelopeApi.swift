@@ -37,7 +37,7 @@ final class EnvelopeApi: Sendable {
       return context.respond(EnvelopeResponse(errorCode: .unsupportedVersion))
     }
     if !self.controller.isActive { return context.respond(EnvelopeResponse(errorCode: .notController)) }
-    let sink = CapturedReply(requestID: request.requestId) { outcome in
+    let sink = CapturedReply(requestID: request.requestId, forwarder: context.client) { outcome in
       switch outcome {
       case .frame(let bytes): context.respond(EnvelopeResponse(responseData: bytes, errorCode: .none))
       case .notController: context.respond(EnvelopeResponse(errorCode: .notController))

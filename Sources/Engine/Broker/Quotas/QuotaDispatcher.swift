@@ -8,14 +8,14 @@ enum QuotaDispatcher {
   /// The connection is muted before the handler runs: pipelined requests must not pass while the response waits for replication.
   /// The handler's time is known only afterwards, so it throttles the client's next request.
   static func dispatch(
-    _ route: Route, _ context: RequestContext, body: WireReader, node: NodeContext,
+    _ route: Route, _ context: RequestContext, body: WireReader, node: NodeContext, cache: MetadataCache,
     handle: (RequestContext) throws(WireError) -> Void
   ) throws(WireError) {
     let (quotas, client) = (node.quotas, context.client)
     let usage = Self.usageKey(of: route.key).flatMap { quotas.resolve($0, client, clientID: context.clientID) }
     var time = quotas.resolve(.requestPercentage, client, clientID: context.clientID)
     if time != nil, route.key == .produce, Self.acks(body, version: context.version) == 0 { time = nil }
-    if usage == nil && time == nil || context.isExemptFromQuotas(route.key, body: body, node: node) {
+    if usage == nil && time == nil || context.isExemptFromQuotas(route.key, body: body, node: node, cache: cache) {
       return try handle(context)
     }
 

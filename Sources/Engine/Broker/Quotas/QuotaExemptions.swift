@@ -14,7 +14,7 @@ extension RequestContext {
   var isRepairFetch: Bool { self.isFromBroker(for: "repair") && self.client.principal != .anonymous }
 
   /// Whether a request on a broker listener is exempt from all quotas.
-  func isExemptFromQuotas(_ key: ApiKey, body: WireReader, node: NodeContext) -> Bool {
+  func isExemptFromQuotas(_ key: ApiKey, body: WireReader, node: NodeContext, cache: MetadataCache) -> Bool {
     var reader = body
     switch key {
     // Every connection between nodes starts with it, before the login.
@@ -28,9 +28,14 @@ extension RequestContext {
       guard self.hasClusterAction, let request = try? FetchRequest(from: &reader, version: self.version) else { return false }
       return (self.version < 15 ? request.replicaId : request.replicaState.replicaId) >= 0 || self.isRepairFetch
     case .produce:
+      guard self.clientID?.hasPrefix("broker-") == true else { return false }
+      let isInterBroker = [node.config.interBrokerListenerName, node.config.interBrokerFallbackName].contains(self.client.listener)
+      if isInterBroker, self.claimedBroker("dead-letters") != nil, self.access?.isDeclaredNode ?? true {
+        guard let topics = try? ProduceRequest(from: &reader, version: self.version).topicData, topics.count == 1 else { return false }
+        return cache.catalog.topic(self.version >= 13 ? .id(topics[0].topicId) : .name(topics[0].name))?.config.acceptsDeadLetters == true
+      }
       // The broker that relays the request has already charged its client.
       guard let sender = self.claimedBroker("handover"), self.hasClusterAction else { return false }
-      let isInterBroker = [node.config.interBrokerListenerName, node.config.interBrokerFallbackName].contains(self.client.listener)
       return isInterBroker && node.quotas.isHandingOver(sender, now: node.environment.now())
     default: return false
     }

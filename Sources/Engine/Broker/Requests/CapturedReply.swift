@@ -20,9 +20,12 @@ final class CapturedReply: ResponseSink {
   private let state: Mutex<State>
   /// The ID in the request's envelope, or `.zero`.
   let requestID: KafkaUUID
+  /// Who sent the envelope.
+  let forwarder: ClientContext?
 
   /// `complete` runs once, on any thread.
-  init(requestID: KafkaUUID = .zero, _ complete: @escaping @Sendable (Outcome) -> Void) {
+  init(requestID: KafkaUUID = .zero, forwarder: ClientContext? = nil, _ complete: @escaping @Sendable (Outcome) -> Void) {
+    self.forwarder = forwarder
     self.requestID = requestID
     self.state = Mutex(State(complete: complete))
   }

@@ -80,8 +80,10 @@ final class RequestContext: Sendable {
     self.respond(request.refusal(error.code, message: error.message, version: self.version))
   }
 
+  private var captured: CapturedReply? { ((self.reply.sink as? AuditedReply)?.sink ?? self.reply.sink) as? CapturedReply }
+
   /// The ID that the forwarding broker gave the request, or `.zero`.
-  var requestID: KafkaUUID { (self.reply.sink as? CapturedReply)?.requestID ?? .zero }
+  var requestID: KafkaUUID { self.captured?.requestID ?? .zero }
 
   /// `request` behind the client's own header.
   func frame(for request: some ApiRequest) -> ByteBuffer {
@@ -101,7 +103,7 @@ final class RequestContext: Sendable {
 
   /// Whoever passed the request on is told as much, and tries another node.
   func noteNotController(_ error: ApiError) {
-    if error.code == .notController { (self.reply.sink as? CapturedReply)?.noteNotController() }
+    if error.code == .notController { self.captured?.noteNotController() }
   }
 
   /// No answer is due.

@@ -11,8 +11,10 @@ final class RequestRouter: Sendable {
   private let routes: RouteTable
   private let rejector: RequestRejector
   private let apiVersions: ApiVersionsApi
+  private let auditor: RequestAuditor?
 
-  init(node: NodeContext, routes: RouteTable, rejector: RequestRejector, apiVersions: ApiVersionsApi) {
+  init(node: NodeContext, routes: RouteTable, rejector: RequestRejector, apiVersions: ApiVersionsApi, auditor: RequestAuditor?) {
+    self.auditor = auditor
     self.node = node
     self.routes = routes
     self.rejector = rejector
@@ -32,9 +34,10 @@ final class RequestRouter: Sendable {
     guard let route = self.routes[header.apiKey], route.isServed(on: client.role), route.versions.contains(header.apiVersion) else {
       return self.handleUnserved(RequestContext(header: header, client: client, reply: reply, byteCount: frame.readableBytes), reader)
     }
-    let context = RequestContext(
+    var context = RequestContext(
       header: header, client: client, reply: reply, byteCount: frame.readableBytes,
       access: self.node.authorization.access(for: client, api: route.key, clientID: header.clientId))
+    if let auditor = self.auditor { context = auditor.observing(context, route.key, frame: frame, body: reader) }
     do throws(WireError) { try dispatch(route, context, reader) } catch {
       self.rejector.refuse(context, "\(route.key.name) v\(header.apiVersion): \(error)")
     }

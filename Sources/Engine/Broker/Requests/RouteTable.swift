@@ -31,14 +31,14 @@ final class RouteTable: Sendable {
       // Kafka 4 tells 0 as well, though it refuses v0 to v2: librdkafka takes a higher minimum for a broker without produce (KIP-896).
       Entry(
         ProduceRequest.self, requires: .inHandler("WRITE on the transactional ID if a batch is transactional; WRITE on each topic"),
-        advertisedMin: 0, broker: { $0.produce.handleProduce($1, $2) }),
+        advertisedMin: 0, broker: { $0.handleProduce($1, $2) }),
       Entry(
         FetchRequest.self, requires: .inHandler("Consumers: READ on each topic. Replicas: CLUSTER_ACTION on the cluster"),
-        broker: { $0.fetch.handleFetch($1, $2) }, controller: { $0.raft.handleFetch($1, $2) }),
+        broker: { $0.handleFetch($1, $2) }, controller: { $0.raft.handleFetch($1, $2) }),
       Entry(ListOffsetsRequest.self, requires: .inHandler("DESCRIBE on each topic"), broker: { $0.offsets.handleListOffsets($1, $2) }),
       Entry(
         MetadataRequest.self, requires: .inHandler("DESCRIBE on each topic; to create one automatically, CREATE on it or on the cluster"),
-        broker: { $0.topicMetadata.handleMetadata($1, $2) }),
+        broker: { $0.handleMetadata($1, $2) }),
       Entry(
         OffsetCommitRequest.self, requires: .group(.read, { $0.groupId }, inHandler: "READ on each topic"),
         broker: { $0.committedOffsets.handleOffsetCommit($1, $2) }),
@@ -173,7 +173,7 @@ final class RouteTable: Sendable {
         DescribeClusterRequest.self,
         requires: .inHandler(
           "Broker listeners: none; for rates and client metrics, DESCRIBE on the cluster, topic or group. "
-            + "Controller listeners: ALTER on the cluster"),
+            + "Controller listeners and the audit log: ALTER on the cluster"),
         broker: { $0.handleDescribeCluster($1, $2) }, controller: { $0.cluster.handleDescribeCluster($1, $2) }),
       Entry(
         DescribeProducersRequest.self, requires: .inHandler("READ on each topic"),
@@ -222,7 +222,7 @@ final class RouteTable: Sendable {
         broker: { $0.shares.groups.handleDescribe($1, $2) }),
       Entry(
         ShareFetchRequest.self, requires: .group(.read, { $0.groupId ?? "" }, inHandler: "READ on each topic"),
-        broker: { $0.shares.fetch.handleShareFetch($1, $2) }),
+        broker: { $0.handleShareFetch($1, $2) }),
       Entry(
         ShareAcknowledgeRequest.self, requires: .group(.read, { $0.groupId ?? "" }, inHandler: "READ on each topic"),
         broker: { $0.shares.fetch.handleShareAcknowledge($1, $2) }),

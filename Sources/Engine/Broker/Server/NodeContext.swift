@@ -18,6 +18,8 @@ final class NodeContext: Sendable {
   let incarnationID: KafkaUUID
   let events: any BrokerEvents
   let authorization: NodeAuthorization
+  /// Nil unless `audit.log.enable` is set.
+  let audit: (any AuditRecorder)?
   let quotas: ClientQuotas
   let deadlines: DeadlineQueue
   /// Why the built-in schema registry cannot read its topic, and what is amiss in that topic. Empty if all is well, or it is off.
@@ -31,8 +33,9 @@ final class NodeContext: Sendable {
 
   init(
     environment: any Environment, config: BrokerConfig, staticConfig: StaticConfig, clusterID: String, incarnationID: KafkaUUID,
-    events: any BrokerEvents, authorization: NodeAuthorization
+    events: any BrokerEvents, authorization: NodeAuthorization, audit: (any AuditRecorder)? = nil
   ) {
+    self.audit = audit
     (self.environment, self.config, self.staticConfig) = (environment, config, staticConfig)
     (self.clusterID, self.incarnationID, self.events) = (clusterID, incarnationID, events)
     (self.authorization, self.quotas) = (authorization, ClientQuotas(config: config, loops: environment.loops))

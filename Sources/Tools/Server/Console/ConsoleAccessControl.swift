@@ -1,4 +1,5 @@
 import AccessControl
+import Auditing
 import Broker
 import ConfigCore
 import Console
@@ -37,21 +38,23 @@ final class ConsoleAccessControl: Sendable {
     }
   }
 
-  /// Nil if the node neither authenticates nor authorizes clients.
-  var authentication: ConsoleAuthentication? {
-    if self.access.mode == .anonymous, self.authorizer == nil { return nil }
+  /// Nil if the node does not authenticate, authorize or audit clients.
+  var authentication: ConsoleAuthentication? { self.authentication(via: "console") }
+
+  private func authentication(via: String) -> ConsoleAuthentication? {
+    if self.access.mode == .anonymous, self.authorizer == nil, self.broker.audit == nil { return nil }
     let (config, mechanisms) = (self.broker.config, self.server?.settings.mechanisms ?? [])
     var methods: [ConsoleAuthentication.Method] = mechanisms.contains { $0 == .plain || $0.scram != nil } ? [.password] : []
     if mechanisms.contains(.oauthBearer) { methods.append(.token) }
     // Browsers share cookies between the ports of a host, so each node needs its own name.
     return ConsoleAuthentication(
       methods: methods, cookieName: "apus-\(self.broker.clusterID)-\(config.nodeID)", sessionTimeout: config.console.sessionTimeout,
-      logIn: self.logIn, identify: self.identify)
+      logIn: self.logIn(via: via), identify: self.identify)
   }
 
   /// The registry authorizes its users itself, so it accepts every certificate that the HTTP listener has verified.
   var registryAuthentication: ConsoleAuthentication? {
-    var authentication: ConsoleAuthentication? = self.authentication
+    var authentication: ConsoleAuthentication? = self.authentication(via: "registry")
     authentication?.identify = { principal throws(ConsoleRefusal) in
       guard self.access.mode == .anonymous || self.access.mode == .certificate && principal != .anonymous else {
         throw ConsoleRefusal(401, self.access.mode == .sasl ? "login required" : "a client certificate is required")
@@ -61,13 +64,23 @@ final class ConsoleAccessControl: Sendable {
     return authentication
   }
 
-  private func logIn(_ credential: ConsoleCredential, host: String) async throws(ConsoleRefusal) -> any ConsoleUser {
+  private func logIn(via: String) -> @Sendable (ConsoleCredential, String) async throws(ConsoleRefusal) -> any ConsoleUser {
+    { credential, host throws(ConsoleRefusal) in try await self.logIn(credential, host: host, via: via) }
+  }
+
+  private func logIn(_ credential: ConsoleCredential, host: String, via: String) async throws(ConsoleRefusal) -> any ConsoleUser {
+    func audit(_ principal: Principal?, _ result: AuditResult, _ details: [String] = []) {
+      let client: AuditClient = AuditClient(principal: principal.map { "\($0)" }, address: host, via: via)
+      self.broker.audit?.record(.logins, by: client, AuditEvent("Login", "listener", via, result: result, details: details))
+    }
     guard let server = self.server else { throw ConsoleRefusal(401, "this console does not accept passwords or tokens") }
     do throws(ConsoleLogin.Failure) {
       let (login, principal) = try await ConsoleLogin.attempt(credential, on: server)
+      audit(principal, .ok)
       self.log.info("console login", metadata: ["principal": "\(principal)", "peer": "\(host)"])
       return User(principal: principal, login: login, backend: self.clients.client(ClientSASL(login.client)), control: self)
     } catch {
+      audit(error.claimedUser.map { Principal(user: $0) }, error.isTemporary ? .failed : .denied, [AuditEvent.loginFailure(error.reason)])
       if self.failureLog.admits(host: host, reason: "console login") {
         self.log.warning("console login failed", metadata: ["peer": "\(host)", "reason": "\(error.reason)"])
       }
@@ -115,6 +128,19 @@ final class ConsoleAccessControl: Sendable {
     }
 
     func answer(_ question: ConsoleQuestion, host: String) async throws(ConsoleRefusal) -> JSONValue {
+      let broker: Broker = self.control.broker
+      var status: Int = 200
+      defer {
+        broker.audit?.record(
+          question, by: AclSubject(self.principal, host: host), status: status, includesReads: broker.config.audit.recordsTopicAccess)
+      }
+      do { return try await self.serve(question, host: host) } catch {
+        status = error.status
+        throw error
+      }
+    }
+
+    private func serve(_ question: ConsoleQuestion, host: String) async throws(ConsoleRefusal) -> JSONValue {
       guard self.control.broker.config.cluster.isBroker || self.control.access.mode == .anonymous else {
         throw ConsoleRefusal(403, "this node is only a controller; open the console on a broker")
       }

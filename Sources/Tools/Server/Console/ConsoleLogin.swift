@@ -11,6 +11,7 @@ struct ConsoleLogin: Sendable {
     /// For the log only: it may reveal whether the user exists.
     var reason: String
     var delay: Duration = .zero
+    var claimedUser: String?
 
     var refusal: ConsoleRefusal {
       self.isTemporary
@@ -32,7 +33,9 @@ struct ConsoleLogin: Sendable {
     for mechanism in mechanisms where server.settings.mechanisms.contains(mechanism) {
       let login = ConsoleLogin(
         server: server, client: SASLClient(settings: SASLClientSettings(mechanism: mechanism, credentials: credentials)))
-      do throws(Failure) { return (login, try await login.run()) } catch { if !failure.isTemporary { failure = error } }
+      do throws(Failure) { return (login, try await login.run()) } catch {
+        if !failure.isTemporary, failure.claimedUser == nil || error.claimedUser != nil || error.isTemporary { failure = error }
+      }
     }
     // An unstructured task, so that a client cannot skip the delay by disconnecting.
     await Task { [delay = failure.delay] in try? await Task.sleep(for: delay) }.value
@@ -58,7 +61,9 @@ struct ConsoleLogin: Sendable {
         switch action {
         case .authenticated(_, let principal, _): return principal
         case .respond(let response): step = login.receive(Self.withoutLength(response))
-        case .fail(let failure): throw Failure(isTemporary: failure.kind == .unavailable, reason: failure.reason, delay: failure.delay)
+        case .fail(let failure):
+          throw Failure(
+            isTemporary: failure.kind == .unavailable, reason: failure.reason, delay: failure.delay, claimedUser: failure.claimedUser)
         case .serve, .work: throw Failure(isTemporary: false, reason: "unexpected SASL request")
         }
       case .failed(let error): throw Failure(isTemporary: error.isRetriable, reason: error.description)

@@ -1,4 +1,5 @@
 import AccessControl
+import Auditing
 import Base
 import Broker
 import BuildInfo
@@ -136,6 +137,10 @@ struct NodeRegistry: Sendable {
       guard let authorizer = self.authorizer else { return true }
       let (operation, type, name): (AclOperation, AclResourceType, String) = permission.acl
       return acls.map { authorizer.authorize(user, operation, type, name, in: $0).isAllowed } ?? false
+    }
+    if let audit = self.broker.audit, let (operation, subject, details) = request.change {
+      audit.record(
+        .changes, by: user, via: "registry", AuditEvent(operation, "subject", subject, details: details), status: decision.status)
     }
     return (decision.status, decision.body)
   }

@@ -10,6 +10,7 @@ struct NodeEvents: BrokerEvents {
   let flight: NodeFlight
   let status: NodeStatus
   let failureLog: RateLimitedLog
+  let audit: AuditLog?
 
   func record(_ event: BrokerEvent) {
     self.flight.record(event)
@@ -23,6 +24,7 @@ struct NodeEvents: BrokerEvents {
   }
 
   func record(_ event: ServerEvent) {
+    self.audit?.record(event)
     self.metrics.record(event)
     switch event {
     case .authenticationFailed(let client, _, let reason): guard self.failureLog.admits(host: client.host, reason: reason) else { return }

@@ -51,6 +51,7 @@ struct NodeMetrics: Sendable {
         "apus_unreachable_leaders", .gauge, "Brokers that this broker follows but cannot connect to.", self.broker.unreachableLeaderCount))
     families += self.events.registry.families + self.certificates.metrics + self.throttles()
     families += RackMetrics.families(self.broker, measures.traffic)
+    if let audit = self.broker.audit as? AuditLog { families += audit.families }
     if let tiering = self.broker.tieringMeasures { families += TieringMetrics.families(tiering) }
     if let (status, bytes) = self.broker.mirrorMeasures { families += MirrorMetrics.families(status, copiedBytes: bytes) }
     switch detail {

@@ -1,0 +1,47 @@
+import JSON
+
+/// What `apus audit` asks a node for. It travels as JSON.
+public struct AuditQuery: Sendable, Equatable {
+  public static let limits: ClosedRange<Int> = 1...10_000
+
+  public var kinds: [AuditKind] = [.changes, .rejected, .offsets]
+  /// The members that a line must have, as an object.
+  private var members: JSONValue
+  /// A part of the operation's name, in any case.
+  public var operation: String = ""
+  public var since: String = AuditEvent.time(0)
+  public var until: String = AuditEvent.time(.max)
+  public var limit: Int = 100
+
+  public init(members: [(String, String?)] = []) {
+    self.members = .object(members.filter { $0.1 != nil }.map { ($0.0, AuditEvent.text($0.1)) })
+  }
+
+  public init?(text: String) {
+    guard let json = try? JSONParser.parse(text), case .array(let kinds)? = json["kinds"], case .object(let members)? = json["members"],
+      case .integer(let limit)? = json["limit"], Self.limits.contains(Int(limit)), members.count <= 16
+    else { return nil }
+    self.kinds = AuditKind.allCases.filter { kinds.contains(.string($0.rawValue)) }
+    (self.members, self.limit, self.operation) = (.object(members), Int(limit), json.auditText("operation"))
+    (self.since, self.until) = (json.auditText("since"), json.auditText("until"))
+  }
+
+  public var text: String {
+    JSONValue.object([
+      ("kinds", .array(self.kinds.map { .string($0.rawValue) })), ("members", self.members), ("operation", .string(self.operation)),
+      ("since", .string(self.since)), ("until", .string(self.until)), ("limit", .integer(Int64(self.limit))),
+    ]).text
+  }
+
+  func matches(_ line: JSONValue) -> Bool {
+    guard case .object(let members) = self.members, members.allSatisfy({ line[$0.0] == $0.1 }) else { return false }
+    let time: String = line.auditText("time")
+    guard self.since <= time, time <= self.until else { return false }
+    return self.operation.isEmpty || line.auditText("operation").lowercased().contains(self.operation.lowercased())
+  }
+}
+
+extension JSONValue {
+  /// Empty if the member is missing or no string.
+  public func auditText(_ key: String) -> String { if case .string(let text)? = self[key] { text } else { "" } }
+}

@@ -262,12 +262,13 @@ extension LeaderMachine {
     }
     var deadline: Instant?
     func consider(_ instant: Instant) { deadline = min(deadline ?? instant, instant) }
-    for follower in self.followers {
-      if let until = follower.awaitedUntil { consider(until) }
-      if follower.isInSync {
-        guard follower.durableEnd < self.log.logEndOffset else { continue }
-        consider(self.end(of: follower) + .nanoseconds(1))
-      } else if let instant = self.joinTime(of: follower) {
+    // By index, because this runs after every step and a follower is large to copy.
+    for index in self.followers.indices {
+      if let until = self.followers[index].awaitedUntil { consider(until) }
+      if self.followers[index].isInSync {
+        guard self.followers[index].durableEnd < self.log.logEndOffset else { continue }
+        consider(self.end(of: self.followers[index]) + .nanoseconds(1))
+      } else if let instant = self.joinTime(of: self.followers[index]) {
         consider(instant)
       }
     }

@@ -53,9 +53,9 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     /// for that only.
     case began
     /// The metadata log says something of this partition. Older than what is known: ignored.
-    case registrationChanged(PartitionRegistration)
+    indirect case registrationChanged(PartitionRegistration)
     /// The metadata log says something of a broker. Of no interest if it holds no replica.
-    case standingChanged(BrokerStanding)
+    indirect case standingChanged(BrokerStanding)
     /// The broker of a follower is not heard any more, or is again (`FollowerWatch`). Of no interest if it holds no replica.
     case silenceChanged(NodeID, isSilent: Bool)
     /// The lease reaches further than when `awaitLease` was asked for.
@@ -86,9 +86,9 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     case cancelFetch(Token)
     case cancelLowWatermark(Token)
     /// The controller answered a proposal.
-    case proposalAnswered(ProposalAnswer)
+    indirect case proposalAnswered(ProposalAnswer)
     /// A configuration was changed.
-    case settingsChanged(LeaderSettings)
+    indirect case settingsChanged(LeaderSettings)
     /// `nextDeadline` has come.
     case timerFired
     /// This broker no longer leads the partition, or its log failed: all who wait are told so with `error`.

@@ -41,7 +41,7 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   private var slotBeingServed: UInt64?
   private var outgoing: [Answer] = []
   private let responses: ResponseBudget.Account
-  private var memory: ConnectionMemory
+  private let memory: ConnectionMemory
   private var unmuteTimer: Scheduled<Void>?
   /// Nil on a plaintext listener.
   private let authenticator: ConnectionAuthenticator?

@@ -186,7 +186,7 @@ public struct ConnectionMachine {
 
   /// What is to be written now, in order. `answers` is replaced; its storage is reused.
   public mutating func takeReady(_ answers: inout [Answer], now: Instant) {
-    answers.removeAll(keepingCapacity: true)
+    if !answers.isEmpty { answers.removeAll(keepingCapacity: true) }
     swap(&answers, &self.ready)
     self.readyByteCount = 0
     if !answers.isEmpty { self.lastActivity = now }

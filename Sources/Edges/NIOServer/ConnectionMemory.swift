@@ -2,7 +2,7 @@ import Base
 import Wire
 
 /// One connection's use of the request and response budgets. Confined to the connection's loop.
-struct ConnectionMemory {
+final class ConnectionMemory {
   private let requests: RequestBudget
   private let responses: ResponseBudget.Account
   private var demand = RequestLedger.Demand()
@@ -29,7 +29,7 @@ struct ConnectionMemory {
   }
 
   /// Brings the request budget up to date, after the machine has served what it can.
-  mutating func settle(_ source: ReadBufferSource, of connection: Connection) {
+  func settle(_ source: ReadBufferSource, of connection: Connection) {
     // The usual case, which needs no copy of the machine.
     let byteCount: Int = source.machine.splitter.pendingByteCount + ServerLimits.budgeted(source.machine.retainedByteCount)
     if byteCount == 0, !self.isWaiting, self.demand == RequestLedger.Demand() { return }
@@ -48,7 +48,7 @@ struct ConnectionMemory {
     self.replaceDemand(with: demand, of: connection)
   }
 
-  private mutating func replaceDemand(with demand: RequestLedger.Demand, of connection: Connection) {
+  private func replaceDemand(with demand: RequestLedger.Demand, of connection: Connection) {
     let old = exchange(&self.demand, with: demand)
     // What is in the ledger stays there until it is empty: it may be waiting.
     if self.loopByteCount > 0 || old == RequestLedger.Demand() {
@@ -61,11 +61,11 @@ struct ConnectionMemory {
     self.isWaiting = self.requests.update(connection, demand)
   }
 
-  mutating func noteRead(byteCount: Int) { self.trafficByteCount += byteCount }
-  mutating func noteAccepted(memoryByteCount: Int) { self.acceptedByteCount += memoryByteCount }
+  func noteRead(byteCount: Int) { self.trafficByteCount += byteCount }
+  func noteAccepted(memoryByteCount: Int) { self.acceptedByteCount += memoryByteCount }
 
   /// Returns the bytes to release once the socket has taken these responses. Nil while they are too few to be worth a promise.
-  mutating func noteWritten(_ answers: [Answer]) -> Int? {
+  func noteWritten(_ answers: [Answer]) -> Int? {
     for answer in answers {
       self.trafficByteCount += answer.byteCount
       self.writtenByteCount += answer.memoryByteCount
@@ -77,7 +77,7 @@ struct ConnectionMemory {
   }
 
   /// Releases everything, because the connection has closed.
-  mutating func release(_ connection: Connection) {
+  func release(_ connection: Connection) {
     self.responses.close()
     self.responses.add(-self.acceptedByteCount)
     (self.acceptedByteCount, self.writtenByteCount) = (0, 0)
@@ -86,7 +86,7 @@ struct ConnectionMemory {
   }
 
   /// Called periodically. Returns why the connection must be closed, or nil. `unsent` reads the size of the channel's write buffer.
-  mutating func stall(_ machine: ConnectionMachine, now: Instant, unsent: () -> Int) -> String? {
+  func stall(_ machine: ConnectionMachine, now: Instant, unsent: () -> Int) -> String? {
     let buffered = machine.splitter.pendingByteCount
     let holdsRequest = !self.isWaiting && (self.demand.reservation != nil || buffered >= ServerLimits.budgetUnit)
     let unsentByteCount = holdsRequest || self.responses.byteCount > 0 ? unsent() : 0

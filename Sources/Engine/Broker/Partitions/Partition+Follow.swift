@@ -21,6 +21,7 @@ extension Partition {
     guard state.role == .follower else { return }
     let start = effects.follower.count
     state.replica.handle(input, now: self.environment.now(), into: &effects.follower)
+    if effects.follower.isEmpty { return }
     // What became of the log is told when all effects of this input are noted, or an older position would follow a newer one.
     // There is rarely more than one outcome, and that needs no array.
     var first: Follower.Input?

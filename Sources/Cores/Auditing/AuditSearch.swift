@@ -28,7 +28,7 @@ public struct AuditSearch {
     var (count, byteCount, oldest, isWanted): (Int, Int, String, Bool) = (0, 0, "", self.query.kinds.contains(kind))
     while isWanted || kind == .node, let file = try nextFile() {
       for bytes in file.split(separator: UInt8(ascii: "\n")).reversed() where isWanted || kind == .node {
-        guard let line = bytes.withUnsafeBytes({ try? JSONParser.parse($0) }), line["time"] != nil else {
+        guard let line = try? JSONParser.parse(String(decoding: bytes, as: UTF8.self)), line["time"] != nil else {
           self.damagedCount += 1
           continue
         }

@@ -2,10 +2,13 @@
 
 import itertools
 import json
+import re
 import struct
+import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from pathlib import Path
 
 import pytest
 import requests
@@ -178,30 +181,54 @@ def test_a_lost_topic_never_restarts_the_ids(site):
 
 
 def test_a_late_restore_replaces_no_newer_schema(site):
-    register(site.registry, "a", "Old")
-    backup = site.apus("consume", "_schemas", "--from-beginning", "--exit-at-end", "--json").stdout
+    def add(subject, field, kind="long", **more):
+        schema = json.dumps({"type": "record", "name": subject[0].upper(), "fields": [{"name": field, "type": kind}]})
+        requests.post(f"{site.registry}/subjects/{subject}/versions", json={"schema": schema, **more}, timeout=60).raise_for_status()
+
+    def consume(topic, *options):
+        return site.apus("consume", topic, "--from-beginning", "--exit-at-end", *options).stdout
+
+    add("money", "cents")
+    add("o-value", "m", "M", references=[{"name": "M", "subject": "money", "version": 1}])
+    add("gone", "old")
+    for query in "", "?permanent=true":
+        requests.delete(f"{site.registry}/subjects/gone{query}", timeout=60).raise_for_status()
+    requests.put(f"{site.registry}/config", json={"compatibility": "NONE"}, timeout=60)
+    site.apus("produce", "o", "--schema-registry", site.registry, input='{"m":{"cents":5}}')
+    backup = consume("_schemas", "--json")
     site.apus("produce", "_schemas", "--json", input=backup)
     site.apus("topic", "delete", "_schemas", "--yes")
     site.end()
-    site.start().apus("schema", "config", "--mode", "READWRITE", "--schema-registry", site.registry)
-    register(site.registry, "a", "New")
-    record = json.loads(backup)
-    for lines in backup, json.dumps(record | {"payload": None}):
+    site.start().apus("schema", "config", "--mode", "READWRITE", "--compatibility", "FULL", "--schema-registry", site.registry)
+    add("money", "dollars")
+    add("gone", "new")
+    before = consume("_schemas")
+    clash = {"key": {"keytype": "SCHEMA", "subject": "x", "version": 1, "magic": 1}, "payload": {"id": 100_004, "schema": '"int"'}}
+    for lines, cause in (
+        (backup, "replace version 1 of subject 'money', change the global settings"),
+        (next(line for line in backup.splitlines() if "DELETE_SUBJECT" in line), "would delete version 1 of subject 'gone'"),
+        (json.dumps(clash), "would give the ID 100004"),
+    ):
         refused = site.apus("produce", "_schemas", "--json", input=lines, check=False)
-        assert refused.returncode == 1 and "would replace version 1 of subject 'a'" in refused.stderr
-    site.apus("produce", "_schemas", "--json", input=json.dumps(record | {"key": json.loads(record["key"]) | {"version": 2}}))
-    assert names(site.registry) == {1: "Old", 100_002: "New"}
+        assert refused.returncode == 1 and cause in refused.stderr and consume("_schemas") == before
+    (program,) = re.findall(r"'(def rename.*?)'", (Path(__file__).parents[2] / "Docs/schemas.md").read_text(), re.DOTALL)
+    site.apus("produce", "_schemas", "--json", input=subprocess.check_output(["jq", "-c", program], input=backup, text=True))
+    assert get(site.registry, "/subjects") == ["gone", "money", "money-old", "o-value-old"]
+    assert json.loads(consume("o", "--schema-registry", site.registry)) == {"m": {"cents": 5}}
+    assert "cents" not in get(site.registry, "/subjects/money/versions/latest")["schema"]
+    assert get(site.registry, "/schemas/ids/2?subject=o-value")["references"][0]["subject"] == "money-old"
 
 
 def test_doctor_names_a_skipped_record_until_it_is_replaced(site):
     register(site.registry, "a")
     key = {"keytype": "SCHEMA", "subject": "b", "version": 1, "magic": 1}
-    site.apus("produce", "_schemas", "--json", input=json.dumps({"key": key, "payload": {"id": 1, "schema": '"int"'}}))
+    producer = Producer({"bootstrap.servers": site.bootstrap})
+    producer.produce("_schemas", json.dumps({"id": 1, "schema": '"int"'}), json.dumps(key, separators=(",", ":")))
+    assert producer.flush(60) == 0
     wait_until(lambda: "skips offset 1 of _schemas: version 1 of subject 'b' has ID 1" in doctor(site), "it is reported", 60)
     site.apus("produce", "_schemas", "--json", input=json.dumps({"key": key, "payload": {"id": 2, "schema": '"int"'}}))
     wait_until(lambda: "skips" not in doctor(site), "the report ends", 60)
     assert get(site.registry, "/subjects") == ["a", "b"]
-    producer = Producer({"bootstrap.servers": site.bootstrap})
     producer.produce("_schemas", json.dumps({"id": 3, "schema": '"long"'}), json.dumps(key))
     assert producer.flush(60) == 0
     wait_until(lambda: "ID 2 was overwritten" in doctor(site), "that is reported too", 60)

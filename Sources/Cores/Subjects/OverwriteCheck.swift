@@ -1,23 +1,36 @@
 import JSON
 
-/// Keeps a backup of `_schemas` from replacing the versions that were registered since the loss. Both number their versions from 1.
-public struct OverwriteCheck: Sendable {
-  private let state: RegistryState
-  /// The backup has these versions too, so its later records may change them.
-  private var shared: Set<VersionKey> = []
-
-  public init(_ state: RegistryState) { self.state = state }
-
-  /// Takes the backup's records in order.
-  public mutating func reasonToReject(key: [UInt8], value: [UInt8]?) -> String? {
-    guard let json = JSONValue(objectIn: key), case .schema(let name)? = try? RecordKey(json), let version = self.state[name],
-      !self.shared.contains(name)
-    else { return nil }
-    guard value.flatMap({ JSONValue(objectIn: $0) })?["id"]?.asInt == version.id else {
-      return "it would replace \(name), and records with its schema ID \(version.id) could no longer be decoded. "
-        + "Give it an unused version in its key, or first delete that version with `apus schema delete --permanent`"
+/// Decides whether a backup may be appended to `_schemas`. After a loss, the backup and the topic both number their versions from 1, so
+/// the backup's versions, references and deletions would mean the newer schemas.
+///
+/// A backup that has all the topic's versions continues its history, and may change anything. Any other may only add.
+public enum OverwriteCheck {
+  public static func conflicts(of backup: [RegistryRecord], with present: RegistryState) -> [String] {
+    var (result, shared, clashes): (RegistryState, Set<VersionKey>, [String]) = (present, [], [])
+    for record in backup {
+      let isSkipped: Bool = result.replay(key: record.key, value: record.value) != nil
+      guard let json = JSONValue(objectIn: record.key), case .schema(let key)? = try? RecordKey(json),
+        let number = record.value.flatMap({ JSONValue(objectIn: $0) })?["id"]?.asInt
+      else { continue }
+      let id: SchemaID = SchemaID(context: key.subject.context, number: number)
+      if let old = present[key], old.id == number {
+        if !isSkipped, result[key]?.content == old.content { shared.insert(key) }
+      } else if let owner = present.byID[id].first, isSkipped || result.disputed[id] != present.disputed[id] {
+        clashes.append("give the ID \(number) of \(owner.key) to another schema")
+      }
     }
-    self.shared.insert(name)
-    return nil
+    if shared.count == present.versionCount { return [] }
+    var changes: [String] = []
+    for old in present.subjects(where: { _ in true }).flatMap(present.versions(of:)) {
+      guard let new = result[old.key], new.id == old.id, new.content == old.content else {
+        changes.append("replace \(old.key)")
+        continue
+      }
+      if new.isDeleted != old.isDeleted { changes.append("\(new.isDeleted ? "delete" : "undelete") \(old.key)") }
+    }
+    for scope in present.configs.keys.sorted() where present.configs[scope] != result.configs[scope] {
+      changes.append(scope == .defaultContext ? "change the global settings" : "change the settings of '\(scope)'")
+    }
+    return changes + clashes
   }
 }

@@ -4,19 +4,13 @@ import KafkaClient
 import Subjects
 
 /// Checks the records that an operator writes to `_schemas` against those that it has.
-package struct SchemaRestore: Sendable {
-  private var check: OverwriteCheck
-
-  /// Reads the whole topic.
-  package init(_ admin: KafkaAdmin) async throws(KafkaError) {
+package enum SchemaRestore {
+  /// What the records would do to schemas that they do not know. Reads the whole topic.
+  package static func conflicts(of records: [ProducerRecord], _ admin: KafkaAdmin) async throws(KafkaError) -> [String] {
     let state: RegistryState = try await admin.cluster.retrying("reading \(SchemaTopic.name)") { () throws(KafkaError) in
       try await Self.read(SchemaTopic(admin: admin))
     }
-    self.check = OverwriteCheck(state)
-  }
-
-  package mutating func reasonToReject(key: [UInt8]?, value: [UInt8]?) -> String? {
-    self.check.reasonToReject(key: key ?? [], value: value)
+    return OverwriteCheck.conflicts(of: records.map { RegistryRecord(key: $0.key ?? [], value: $0.value) }, with: state)
   }
 
   private static func read(_ topic: SchemaTopic) async throws(KafkaError) -> RegistryState {

@@ -172,15 +172,20 @@ struct ProduceCommand: AsyncParsableCommand {
     CommandFailure("\(self.file.map { "'\($0)'" } ?? "stdin") cannot be read: \(failure)")
   }
 
-  /// Nil for a user who may write to `_schemas` but not read it.
-  private func schemaRestore() async throws -> SchemaRestore? {
-    var restore: SchemaRestore?
-    do { try await TopicCommand.withAdmin(self.client) { restore = try await SchemaRestore($0) } } catch let error as KafkaError
-      where error.code == .topicAuthorizationFailed
-    {
-      StandardError.notice("Warning: without READ on \(self.topic), it is not checked whether these records replace other schemas")
+  private func restore(_ backup: SchemaBackup, _ parser: LineParser, with producer: KafkaProducer) async throws {
+    try await TopicCommand.withAdmin(self.client) { try await backup.check($0) }
+    var rest = backup.lines[...]
+    while let (number, record) = rest.first {
+      let offer: ProducerState.Offer = producer.withState { state in
+        state.accumulator.nextTag = number
+        return parser.offer(record, to: &state, timestamp: WallClock.milliseconds())
+      }
+      switch offer {
+      case .accepted: rest.removeFirst()
+      case .needsMetadata, .bufferFull: try await producer.ready(for: self.topic)
+      case .refused(let error): throw error
+      }
     }
-    return restore
   }
 
   /// Sends line after line until the input ends or a record failed for good. Returns the bytes of the lines.
@@ -193,14 +198,17 @@ struct ProduceCommand: AsyncParsableCommand {
       headers: self.header.map { RecordHeader($0.name, text: $0.value) })
     (parser.defaultKey, parser.sendsTombstones) = (self.key.map { Array($0.utf8) }, self.tombstone)
     if self.topic == TopicName.schemas {
-      parser.restore = try await self.schemaRestore()
+      parser.backup = SchemaBackup()
     } else {
       parser.encoders = try await self.schemas.encoders(for: self.topic, mayCopy: self.json, self.client)
     }
     var bytes = 0
     while true {
       do { try reader.fill() } catch let failure as SystemFailure { throw self.unreadable(failure) }
-      if reader.isDone { return bytes }
+      if reader.isDone {
+        if let backup = parser.backup { try await self.restore(backup, parser, with: producer) }
+        return bytes
+      }
       var refusal: KafkaError?
       var isBlocked = false
       var neededSchema: SchemaTag?
@@ -248,7 +256,8 @@ struct LineParser {
   let headers: [RecordHeader]
   var timestamps: TimestampCheck = TimestampCheck()
   var encoders: JSONRecord.Encoders = .init()
-  var restore: SchemaRestore?
+  /// Takes the records instead of the producer.
+  var backup: SchemaBackup?
   var defaultKey: [UInt8]?
   var sendsTombstones: Bool = false
 
@@ -260,9 +269,9 @@ struct LineParser {
     // As in kcat, -Z also makes an empty key null.
     let key: UnsafeRawBufferPointer? = self.sendsTombstones && parts.key?.isEmpty == true ? nil : parts.key
     let value: UnsafeRawBufferPointer? = self.sendsTombstones && parts.value.isEmpty ? nil : parts.value
-    if let reason = self.restore?.reasonToReject(key: key.map(Array.init) ?? self.defaultKey, value: value.map(Array.init)) {
-      throw Failure(reason: reason)
-    }
+    let held: ProducerState.Offer? = self.backup?.add(
+      ProducerRecord(topic: self.topic, key: key.map(Array.init) ?? self.defaultKey, value: value.map(Array.init)), line: number)
+    if let held { return held }
     if self.encoders.key != nil || self.encoders.value != nil {
       if value != nil || self.defaultKey == nil, line.allSatisfy({ $0 <= 0x20 }) { return .accepted }
       var record = ProducerRecord(topic: self.topic, key: key.map(Array.init) ?? self.defaultKey, value: value.map(Array.init))
@@ -319,12 +328,12 @@ struct LineParser {
     } catch {
       throw Failure(reason: error.description, neededSchema: error.neededSchema)
     }
-    if let reason = self.restore?.reasonToReject(key: record.key, value: record.value) { throw Failure(reason: reason) }
     if let given = record.timestamp { self.timestamps.check(given, line: number) }
+    if let held = self.backup?.add(record, line: number) { return held }
     return self.offer(record, to: &state, timestamp: timestamp)
   }
 
-  private func offer(_ record: ProducerRecord, to state: inout ProducerState, timestamp: Int64) -> ProducerState.Offer {
+  func offer(_ record: ProducerRecord, to state: inout ProducerState, timestamp: Int64) -> ProducerState.Offer {
     func offer(_ key: UnsafeRawBufferPointer?, _ value: UnsafeRawBufferPointer?) -> ProducerState.Offer {
       state.offer(
         topic: self.topic, partition: self.partition ?? record.partition, key: key, value: value, headers: record.headers + self.headers,

@@ -13,6 +13,8 @@ REGRESSIONS = [
     (seed, "--seconds 75 --load mixed --roles separate --faults all --conditions log-dirs,adopted,silent-host,new-addresses")
     for seed in (9303965, 9303976)
 ] + [
+    # A reassignment waited for a minute after its target had become reachable.
+    (9321723, "--nodes 3 --seconds 45 --faults all --load mixed --conditions mistakes,tokens"),
     # A stopping broker loaded a share partition again, without its locks.
     (9304030, "--seconds 75 --load mixed --nodes 1 --faults all --conditions mistakes,share-groups"),
 ] + [

@@ -36,7 +36,10 @@ import Testing
     try world.harness.alter(id, [2, 1])
     #expect(world[id].isReassigning && world.leaders == [2])
     try self.report(3, [], in: &world)
-    try world.run(CompleteReassignments())
+    var upkeep = ControllerUpkeep()
+    upkeep.activate(now: .origin)
+    upkeep.changed(world.harness.delta, on: world.harness.machine, now: .origin)
+    for case .complete(let request) in upkeep.due(on: world.harness.machine, now: .origin) { try world.run(request) }
     #expect(world[id].assignedReplicas == nodes(1) && world.leaders == [1])
   }
 

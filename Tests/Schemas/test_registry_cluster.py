@@ -195,7 +195,7 @@ def test_a_late_restore_replaces_no_newer_schema(site):
         requests.delete(f"{site.registry}/subjects/gone{query}", timeout=60).raise_for_status()
     requests.put(f"{site.registry}/config", json={"compatibility": "NONE"}, timeout=60)
     site.apus("produce", "o", "--schema-registry", site.registry, input='{"m":{"cents":5}}')
-    backup = consume("_schemas", "--json")
+    backup, old_guid = consume("_schemas", "--json"), get(site.registry, "/schemas/ids/2")["guid"]
     site.apus("produce", "_schemas", "--json", input=backup)
     site.apus("topic", "delete", "_schemas", "--yes")
     site.end()
@@ -208,6 +208,8 @@ def test_a_late_restore_replaces_no_newer_schema(site):
         (backup, "replace version 1 of subject 'money', change the global settings"),
         (next(line for line in backup.splitlines() if "DELETE_SUBJECT" in line), "would delete version 1 of subject 'gone'"),
         (json.dumps(clash), "would give the ID 100004"),
+        (backup.splitlines()[1], "refer to the newer version 1 of subject 'money'"),
+        ('{"payload": "x"}', "needs a key"),
     ):
         refused = site.apus("produce", "_schemas", "--json", input=lines, check=False)
         assert refused.returncode == 1 and cause in refused.stderr and consume("_schemas") == before
@@ -217,6 +219,14 @@ def test_a_late_restore_replaces_no_newer_schema(site):
     assert json.loads(consume("o", "--schema-registry", site.registry)) == {"m": {"cents": 5}}
     assert "cents" not in get(site.registry, "/subjects/money/versions/latest")["schema"]
     assert get(site.registry, "/schemas/ids/2?subject=o-value")["references"][0]["subject"] == "money-old"
+    # The same text now means another schema, so a record with the old GUID must not find it.
+    for subject in "o-value", "other":
+        add(subject, "m", "M", references=[{"name": "M", "subject": "money", "version": 1}])
+    new, other = (get(site.registry, f"/subjects/{subject}/versions/1") for subject in ("o-value", "other"))
+    assert new["id"] == other["id"] and requests.get(f"{site.registry}/schemas/guids/{old_guid}", timeout=60).status_code == 404
+    key = {"keytype": "SCHEMA", "subject": "other", "version": 1, "magic": 1}
+    site.apus("produce", "_schemas", "--json", input=json.dumps({"key": key, "payload": other}))
+    assert get(site.registry, "/subjects/other/versions/1")["guid"] == new["guid"], "a backup from the REST API keeps it"
 
 
 def test_doctor_names_a_skipped_record_until_it_is_replaced(site):

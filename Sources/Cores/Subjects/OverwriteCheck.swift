@@ -17,6 +17,11 @@ public enum OverwriteCheck {
         if !isSkipped, result[key]?.content == old.content { shared.insert(key) }
       } else if let owner = present.byID[id].first, isSkipped || result.disputed[id] != present.disputed[id] {
         clashes.append("give the ID \(number) of \(owner.key) to another schema")
+      } else {
+        // A schema cannot have meant one that was registered after it.
+        for target in result[key]?.content.references.map({ $0.target(from: key.subject) }) ?? [] where !shared.contains(target) {
+          if present[target]?.id ?? 0 > number { clashes.append("make \(key) refer to the newer \(target)") }
+        }
       }
     }
     if shared.count == present.versionCount { return [] }

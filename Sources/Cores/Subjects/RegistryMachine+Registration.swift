@@ -132,7 +132,8 @@ extension RegistryMachine {
     }
     let last: Int = self.mutant.is(.forgetsLostIDs) ? self.lastSkippedID : max(self.lastSkippedID, self.lastLostID)
     guard last < Int32.max else { throw RegistryError(.notPermitted, "The highest schema ID is in use.") }
-    return SchemaVersion(key: key, id: last + 1, guid: self.state.guid(of: content), content: content)
+    let (guid, digest): (String, String?) = self.state.identity(of: content, in: subject)
+    return SchemaVersion(key: key, id: last + 1, guid: guid, content: content, digest: digest)
   }
 
   private var lastSkippedID: Int {
@@ -175,7 +176,9 @@ extension RegistryMachine {
 
   /// A version of any subject in the same context. The content is compared, because GUIDs can collide.
   private func version(with content: SchemaContent, in subject: Subject) -> SchemaVersion? {
-    for entry in self.state.byGUID[self.state.guid(of: content)] where entry.key.subject.context == subject.context {
+    var guids: [String] = [self.state.guid(of: content)]
+    if !content.references.isEmpty { guids.append(self.state.identity(of: content, in: subject).guid) }
+    for entry in guids.flatMap({ self.state.byGUID[$0] }) where entry.key.subject.context == subject.context {
       if let version = self.state[entry.key], version.content == content { return version }
     }
     return nil

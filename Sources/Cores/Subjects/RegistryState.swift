@@ -115,7 +115,7 @@ public struct RegistryState: Sendable {
   private mutating func insert(_ key: VersionKey, _ value: JSONValue, mayDiffer: Bool) throws(RegistryError) {
     guard let id = value["id"]?.asInt, id >= 0 else { throw RegistryError(.storeFailed, "\(key) has no valid ID") }
     let content: SchemaContent = try SchemaContent(value, isStored: true)
-    let digest: String? = value["md5"]?.asString
+    let digest: String? = value["md5"]?.asString ?? self.digest(fromGUIDIn: value, content)
     let guid: String = digest.flatMap(Self.guid(base64:)) ?? self.guid(of: content)
     var version: SchemaVersion = SchemaVersion(key: key, id: id, guid: guid, content: content, digest: digest)
     version.isDeleted = value["deleted"] == true
@@ -202,6 +202,28 @@ public struct RegistryState: Sendable {
   }
 
   func guid(of content: SchemaContent) -> String { Self.guid(digest: self.md5(content.hashedBytes)) }
+
+  /// The GUID of a new version, and the digest to store if it differs from Confluent's.
+  ///
+  /// Confluent's covers only the subject and version of a reference. After a loss, those can name another schema, and old records would be
+  /// decoded by it. So it also covers the referenced IDs that may follow a gap.
+  func identity(of content: SchemaContent, in subject: Subject) -> (guid: String, digest: String?) {
+    let ids: [Int] = content.references.compactMap { self[$0.target(from: subject)]?.id }.filter { $0 > UsedIDs.gap }
+    let digest: [UInt8] = self.md5(content.hashedBytes + ids.flatMap { " \($0)".utf8 })
+    return (Self.guid(digest: digest), ids.isEmpty ? nil : Self.base64(digest: digest))
+  }
+
+  /// A backup from the REST API has a GUID instead of the digest.
+  private func digest(fromGUIDIn value: JSONValue, _ content: SchemaContent) -> String? {
+    guard !content.references.isEmpty, let guid = value["guid"]?.asString, guid != self.guid(of: content),
+      let number = UInt128(guid.filter { $0 != "-" }, radix: 16)
+    else { return nil }
+    return Self.base64(digest: (0..<16).map { UInt8(truncatingIfNeeded: number >> (120 - 8 * $0)) })
+  }
+
+  private static func base64(digest: [UInt8]) -> String {
+    String(Base64Text.urlSafe(digest).prefix(22).map { $0 == "-" ? "+" : $0 == "_" ? "/" : $0 }) + "=="
+  }
 
   private static func guid(base64: String) -> String? {
     let urlSafe: String = String(base64.prefix(22).map { $0 == "+" ? "-" : $0 == "/" ? "_" : $0 })

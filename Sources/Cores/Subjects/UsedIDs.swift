@@ -4,7 +4,7 @@ import Model
 ///
 /// It is renewed before a registration gets its response. That can fail, so after a loss, new IDs begin well above it.
 public struct UsedIDs: Equatable, Sendable, CustomStringConvertible {
-  private static let gap: Int = 100_000
+  static let gap: Int = 100_000
 
   let topicID: KafkaUUID
   let id: Int

@@ -11,6 +11,7 @@ struct SchemaBackup {
   private var byteCount: Int = 0
 
   mutating func add(_ record: ProducerRecord, line: Int) -> ProducerState.Offer {
+    if record.key == nil { return .refused(KafkaError(.invalidArgument, "a record of this topic needs a key; pass --json for a backup")) }
     self.byteCount += 256 + (record.key?.count ?? 0) + (record.value?.count ?? 0)
     guard self.byteCount <= Self.byteCountMax else { return .refused(KafkaError(.invalidArgument, "the input exceeds 1 GiB; split it")) }
     self.lines.append((line, record))

@@ -42,10 +42,12 @@ def test_consume(run):
 
 def test_produce(run):
     run("topic create TOPIC -p1")
-    run("produce TOPIC -K= --key other -Z -p -1 -H a:1 -H b=c:2 --header d:e=3", input="k=v\nk=\nplain\n\n")
+    run("produce TOPIC -K= --key other -Z -p -1 -H a:1 -H b=c:2 --header d:e=3", input="k=v\nk=\nplain\n")
+    run("produce TOPIC --key other -Z -H a:1 -H b=c:2 --header d:e=3", input="\n")
     records = [json.loads(line) for line in run("consume TOPIC -o :end -J").stdout.splitlines()]
     assert [(each["key"], each["payload"]) for each in records] == [("k", "v"), ("k", None), ("other", "plain"), ("other", None)]
     assert records[0]["headers"] == ["a", "1", "b", "c:2", "d:e", "3"]
+    assert "a blank line would delete" in run("produce TOPIC -k z -Z", input="v\n\n", check=False).stderr
 
 
 def test_sibling_commands_take_the_same_flags(run, topic):

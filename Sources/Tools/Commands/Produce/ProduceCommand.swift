@@ -269,6 +269,9 @@ struct LineParser {
     // As in kcat, -Z also makes an empty key null.
     let key: UnsafeRawBufferPointer? = self.sendsTombstones && parts.key?.isEmpty == true ? nil : parts.key
     let value: UnsafeRawBufferPointer? = self.sendsTombstones && parts.value.isEmpty ? nil : parts.value
+    if value == nil, line.isEmpty, number > 1, self.defaultKey != nil {
+      throw Failure(reason: "a blank line would delete the key of --key, as in rpk, but kcat skips it; send a tombstone as the only line")
+    }
     let held: ProducerState.Offer? = self.backup?.add(
       ProducerRecord(topic: self.topic, key: key.map(Array.init) ?? self.defaultKey, value: value.map(Array.init)), line: number)
     if let held { return held }

@@ -69,6 +69,7 @@ def test_logins_and_changes_hold_no_secret(secure):
     secure.apus("topic", "list", user="bob", password="wrong-secret", check=False)
     secure.apus("topic", "list", user="misplaced-secret", check=False)
     secure.apus("topic", "create", "typo", "--config", "pasword=config-secret", "--config", "retention.ms=5", check=False)
+    secure.apus("topic", "create", "colon", "--config", "password:colon-secret==", check=False)
     assert request(secure, "/api/topics", basic("bob", "wrong-secret")).status == 401
     assert request(secure, "/api/users", basic("admin") | CONSOLE, {"name": "carol", "password": "carol-secret"}).status == 200
     failures = set(audit(secure, "principal via", "--kind", "logins", "--result", "denied"))

@@ -12,6 +12,9 @@ enum ConfigText {
 
   /// An unknown key may be a misspelled secret, and a URL may hold a password or a signature.
   static func setting(_ type: Int8, _ name: String, _ value: String?) -> String {
+    // After a wrong separator, as in `password:secret=`, the name holds the value.
+    let start: Substring = name.prefix { $0.isLetter || $0.isNumber || "._-".contains($0) }
+    if start.endIndex < name.endIndex { return "\(start)[hidden]" }
     guard let value else { return name }
     let definition: ConfigDefinition? = type == Self.topic ? ConfigRegistry.topicConfig(name) : ConfigRegistry.brokerConfig(name)
     let isPublic: Bool = definition.map { !$0.isSensitive } ?? (Self.otherKeys.contains(name) || Self.levels.contains(value))

@@ -154,7 +154,9 @@ def test_all_partitions_of_a_wide_topic_are_read(secured, visit):
     expect(rows(page, "500 records").first).to_contain_text("fresh")
 
 
-def test_hidden_characters_are_visible(secured, visit):
+def test_hidden_characters_are_visible(secured, visit, open_page):
+    # The group's page refreshes once more after the deletion.
+    open_page.expects_refusals = True
     create(secured, "hidden", [{"key": HIDDEN, "payload": HIDDEN, "headers": [HIDDEN, HIDDEN]}])
     secured.apus("group", "reset-offsets", HIDDEN, "--topic", "hidden", "--to-earliest")
     for address in ("messages/hidden?open=0-0", "topics/hidden", "groups", f"groups/{quote(HIDDEN)}"):
@@ -164,3 +166,4 @@ def test_hidden_characters_are_visible(secured, visit):
     # A change still gets the real name.
     expect(preview(page, "Delete the group…")).to_be_visible()
     confirm(page, "Delete the group")
+    assert HIDDEN not in [group["name"] for group in json.loads(secured.apus("group", "list", "--json").stdout)]

@@ -208,9 +208,9 @@ public struct RegistryState: Sendable {
   /// Confluent's covers only the subject and version of a reference. After a loss, those can name another schema, and old records would be
   /// decoded by it. So it also covers the referenced IDs that may follow a gap.
   func identity(of content: SchemaContent, in subject: Subject) -> (guid: String, digest: String?) {
-    let ids: [Int] = content.references.compactMap { self[$0.target(from: subject)]?.id }.filter { $0 > UsedIDs.gap }
-    let digest: [UInt8] = self.md5(content.hashedBytes + ids.flatMap { " \($0)".utf8 })
-    return (Self.guid(digest: digest), ids.isEmpty ? nil : Self.base64(digest: digest))
+    let numbers: [Int] = content.references.compactMap { self[$0.target(from: subject)]?.id }.filter { $0 > UsedIDs.gap }
+    let digest: [UInt8] = self.md5(content.hashedBytes + numbers.flatMap { " \($0)".utf8 })
+    return (Self.guid(digest: digest), numbers.isEmpty ? nil : Self.base64(digest: digest))
   }
 
   /// A backup from the REST API has a GUID instead of the digest.

@@ -126,7 +126,9 @@ def test_a_changed_toolchain(checkout, tmp_path):
 
 
 def test_the_kinds_share_what_has_the_same_flags(checkout):
-    assert (checkout.build("test"), checkout.output("test")) == ({"apus"}, "old 1 kept flag")
+    # Only the release build lacks exclusivity checks, also in its libraries.
+    assert (checkout.build("test"), checkout.output("test")) == (ALL, "old 1 kept flag")
+    assert (checkout.build("released"), checkout.output("released")) == ({"apus"}, "old 1 kept")
     assert (checkout.build(), checkout.output()) == (set(), "old 1 kept")
 
 

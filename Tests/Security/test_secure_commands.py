@@ -117,7 +117,8 @@ def test_every_connecting_command(node, tmp_path):
     for line, reason in rejected.items():
         assert reason in node.run(line, code=1, cwd=tmp_path).stderr
     assert "all-0" in node.run("cluster can-stop 1", code=1).stdout
-    accepted.append("cluster can-stop")
+    assert "audit.log.enable" in node.run("audit", code=2).stderr
+    accepted += ["cluster can-stop", "audit"]
     assert "reachable at advertised address" in node.run(f"doctor --data {tmp_path}", code=None).stdout
     with node.background("console --listen 127.0.0.1:0") as console:
         url = console.stdout.readline().partition("url=")[2].strip()

@@ -46,6 +46,8 @@ def open_page(browser):
     harmed = [page.url for page in opened if page.evaluate("window.harmed")]
     for page in opened:
         page.context.close()
+    # This is no refusal. Tests/Plugins/failures.py needs its name to repeat the file.
+    assert not any("net::ERR_NETWORK_CHANGED" in error for error in errors), "net::ERR_NETWORK_CHANGED"
     if open_page.expects_refusals:
         errors = [error for error in errors if "Failed to load resource" not in error]
     assert not errors and not harmed

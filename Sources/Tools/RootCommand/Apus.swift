@@ -19,7 +19,7 @@ package struct Apus: AsyncParsableCommand {
 
       The client commands work with any Kafka broker. Set its address with --bootstrap or APUS_BOOTSTRAP.
 
-      Messages cite the manual as Docs/NAME.md. It is installed in share/doc/apus, for example /usr/share/doc/apus/Docs.
+      Messages cite pages of the manual. It is installed in share/doc/apus, for example /usr/share/doc/apus/Docs.
 
       Shell completion: `apus --generate-completion-script bash` (or zsh, fish) prints a script to source.
 

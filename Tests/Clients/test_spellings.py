@@ -25,6 +25,7 @@ def test_consume(run):
     run("produce -P -t TOPIC -p1 -z zstd -k k --acks -1", input="a\nb\nc\n")
     for flags, expected in [
         ("-C -t TOPIC -o beginning -eq", "a b c"),
+        ("TOPIC -p -1 -c -1 -o beginning -e -X isolation.level=read_committed", "a b c"),
         ("TOPIC -p1 -o-2 -c1", "b"),
         ("TOPIC -p 0,1 -o start -n 2", "a b"),
         ("TOPIC -p 1 -o 1:2", "b"),
@@ -54,7 +55,7 @@ def test_sibling_commands_take_the_same_flags(run, topic):
     for flag in ["--dry-run", "--preview", "--validate-only"]:
         run(f"topic create TOPIC {flag}")
     assert topic not in json.loads(run("topic list --format json").stdout)
-    run("topic create TOPIC --yes")
+    run("topic create TOPIC --yes -p -1 -r -1")
     assert run("topic delete TOPIC --dry-run", check=False).returncode == 64
     assert topic in json.loads(run("topic list -o json").stdout)
 
@@ -66,6 +67,7 @@ def test_errors_name_the_right_spelling(run):
         ("consume t -o @-1h", "--from-time"),
         ("consume t -o end --grep a", "--follow"),
         ("consume t -n 0", "without a limit"),
+        ("consume t -X isolation.level=MARKER", "read_committed"),
         ("consume t -r", "--schema-registry"),
         ("consume t -f '%T %k'", "%d"),
         ("consume t -f '%v{hex}'", "--json"),
@@ -91,6 +93,10 @@ def test_addresses(broker, run):
     for form in [f"PLAINTEXT://{address}", f"internal://{address}/", f"{address} {address},\n", address[address.index(":") :]]:
         apus("topic", "list", "-b", form)
     apus("topic", "list", "-X", f"brokers={address}")
+    for key in ["bootstrap.servers", "metadata.broker.list"]:
+        run(f"topic list -b {address} -X {key}={address}")
+        done = run(f"topic list -b {address} -X {key}={address},{address}", check=False)
+        assert done.returncode == 64 and "different brokers" in done.stderr
     assert "pass --tls" in run(f"topic list -b SASL_SSL://{address}", check=False).stderr
     done = run(f"topic list -b user:MARKER@{address}", check=False)
     assert done.returncode == 64 and "MARKER" not in done.stderr

@@ -34,6 +34,7 @@ package struct CommandTranslation {
     if path == ["start"] || rest.isEmpty || rest.contains("--help") || rest.contains("-h") { return arguments }
     var translation: Self = Self(command: path.joined(separator: " "), syntax: CommandSyntax(command), rest: rest)
     while translation.rest.first != "--", let word = translation.rest.popFirst() { try translation.read(word) }
+    try OptionValues.checkBrokers(translation.uses)
     if path == ["consume"], let note = try ConsumeSpellings.checkStart(translation.uses) { StandardError.line("Note: \(note)") }
     return path + translation.words + translation.rest
   }

@@ -11,6 +11,9 @@ enum ConsumeSpellings {
     case "--offset" where use.typed == "-o" && value.hasPrefix("+"):
       throw ValidationError("-o +N is ambiguous: kcat counts from 0, and rpk from the earliest offset. Use --offset N to count from 0.")
     case "--offset" where Int64(value) == nil: return try self.start(value)
+    // In kcat, -1 means all partitions, or no limit.
+    case "--partition" where use.typed == "-p" && value == "-1": return []
+    case "--count" where use.typed != "--count" && value == "-1": return []
     case "--partition" where value.contains(","):
       return value.split(separator: ",", omittingEmptySubsequences: false).flatMap { ["--partition", String($0)] }
     case "--count" where ["-n", "-c", "--num"].contains(use.typed) && Int(value) == 0:
@@ -20,11 +23,14 @@ enum ConsumeSpellings {
     case "--format" where use.typed == "-f":
       do { _ = try RecordFormat(value, mayBeRpk: true) } catch { throw ValidationError("\(error).") }
       return ["--format=\(value)"]
-    case "--isolation-level":
-      if value == "read_committed" || value == "read_uncommitted" { return value == "read_committed" ? ["--read-committed"] : [] }
-      throw ValidationError("--isolation-level must be read_committed or read_uncommitted.")
+    case "--isolation-level": return try self.isolation(value, option: use.name)
     default: return nil
     }
+  }
+
+  static func isolation(_ value: String, option: String) throws -> [String] {
+    if value == "read_committed" || value == "read_uncommitted" { return value == "read_committed" ? ["--read-committed"] : [] }
+    throw ValidationError("\(option) must be read_committed or read_uncommitted.")
   }
 
   private static func start(_ value: String) throws -> [String] {

@@ -70,6 +70,8 @@ def test_logins_and_changes_hold_no_secret(secure):
     secure.apus("topic", "list", user="misplaced-secret", check=False)
     secure.apus("topic", "create", "typo", "--config", "pasword=config-secret", "--config", "retention.ms=5", check=False)
     secure.apus("topic", "create", "colon", "--config", "password:colon-secret==", check=False)
+    secure.apus("topic", "create", "whole", "--config", "whole-secret==", check=False)
+    assert audit(secure, "details", "--topic", "whole") == [(["[unknown key]"],)]
     assert request(secure, "/api/topics", basic("bob", "wrong-secret")).status == 401
     assert request(secure, "/api/users", basic("admin") | CONSOLE, {"name": "carol", "password": "carol-secret"}).status == 200
     failures = set(audit(secure, "principal via", "--kind", "logins", "--result", "denied"))
@@ -98,6 +100,48 @@ def test_topic_access_is_one_line_for_each_connection(secure):
     secure.apus("produce", "data", input="record\n")
     secure.apus("consume", "data", "--from-beginning", "--count", 1)
     assert ("Fetch",) in audit(secure, "operation", "--kind", "access", "--topic", "data")
+
+
+def test_filters_match_what_is_meant(secure):
+    secure.apus("topic", "create", "read-1")
+    secure.apus("group", "reset-offsets", "readers", "--topic", "read-1", "--to-earliest", "--execute")
+    secure.apus("group", "delete-offsets", "readers", "--topic", "read-1", "--yes")
+    filters = ("--topic", "read-1", "--address", "localhost", "--principal", "user:admin", "--result", "ok")
+    assert audit(secure, "operation", *filters, "--operation", "reset") == [("OffsetCommit",)]
+    assert audit(secure, "operation", *filters, "--operation", "delete-offsets") == [("OffsetDelete",)]
+    assert audit(secure, "operation", "--topic", "read") == []
+    for flag, advice in [("--operation", "DeleteTopics"), ("--address", "IP address")]:
+        done = secure.apus("audit", flag, "nonsense", check=False)
+        assert done.returncode == 64 and advice in done.stderr
+
+
+def test_mirror_lines_name_the_action(secure):
+    source = secure.nodes[1].address
+    for action, *flags in [("create", "--source", source, "--topics", "orders?"), ("pause",), ("resume",)]:
+        secure.apus("mirror", action, "copy", *flags, user="bob", check=False)
+    expected = [(["create", f"bootstrap.servers={source}", "topics=orders?"],), (["pause"],), (["resume"],)]
+    assert audit(secure, "details", "--resource", "copy") == expected
+
+
+def test_removed_files_and_periods_without_auditing_are_reported(tmp_path):
+    with Cluster(tmp_path, 1, ON) as cluster:
+        node = cluster.nodes[1]
+        cluster.apus("topic", "create", "first")
+        assert "node 1 begins at" in cluster.apus("audit").stderr
+        (node.data / "audit-changes.jsonl").write_text("")
+        cluster.apus("topic", "create", "second", "third")
+        assert sorted(audit(cluster, "resource", code=2)) == [("second",), ("third",)]
+        assert audit(cluster, "resource", "--kind", "rejected") == []
+        ask(cluster.connect(node), deletion("missing"))
+        for enabled in ("false", "true"):
+            node.stop()
+            (node.data / "audit-rejected.jsonl").unlink(missing_ok=True)
+            node.settings["audit.log.enable"] = enabled
+            node.start()
+        done = cluster.apus("audit", check=False)
+        assert done.returncode == 2
+        for gap in ("'changes' were deleted", "'rejected' were deleted", "auditing was off from"):
+            assert done.stderr.count(gap) == 1, done.stderr
 
 
 def test_across_nodes_without_an_authorizer(tmp_path):
@@ -149,3 +193,4 @@ def test_files_are_bounded_and_losses_reported(tmp_path):
         assert done.returncode == 2 and "CreateTopics" in done.stdout
         assert f"dropped, at least {dropped}:" in done.stderr and "rotation may have deleted lines of kind 'rejected'" in done.stderr
         assert [path.stat().st_size <= 4096 for path in node.data.glob("audit-rejected*")] == [True, True]
+        assert "deleted or truncated" not in done.stderr

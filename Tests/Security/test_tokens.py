@@ -30,7 +30,7 @@ def secured(directory, count=1, settings=None, per_node=None):
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    running = secured(tmp_path_factory.mktemp("tokens"))
+    running = secured(tmp_path_factory.mktemp("tokens"), settings={"audit.log.enable": "true"})
     running.nodes[1].environment["APUS_LOG_LEVEL"] = "trace"
     with running:
         running.apus("topic", "create", "orders")
@@ -95,6 +95,14 @@ def test_owners_requesters_and_renewers(cluster):
     assert "does not exist" in rejection(cluster, "expire", token["id"])
     done = cluster.apus("token", "renew", "--", token["hmac"], check=False)
     assert done.returncode == 64 and token["hmac"] not in done.stderr
+
+
+def test_the_audit_log_names_a_token_login(cluster):
+    token = command(cluster, "create")
+    assert works(cluster, cluster.nodes[1], token)
+    command(cluster, "expire", token["id"])
+    lines = json.loads(cluster.apus("audit", "--json", "--kind", "logins", "--principal", "alice").stdout)["lines"]
+    assert ["SCRAM-SHA-256", "delegation token"] in [line["details"] for line in lines]
 
 
 def test_a_session_ends_with_its_token(cluster):

@@ -3,6 +3,7 @@ import JSON
 /// What `apus audit` asks a node for. It travels as JSON.
 public struct AuditQuery: Sendable, Equatable {
   public static let limits: ClosedRange<Int> = 1...10_000
+  private static let loopback: [String] = ["127.0.0.1", "::1", "0:0:0:0:0:0:0:1"]
 
   public var kinds: [AuditKind] = [.changes, .rejected, .offsets]
   /// The members that a line must have, as an object.
@@ -34,10 +35,26 @@ public struct AuditQuery: Sendable, Equatable {
   }
 
   func matches(_ line: JSONValue) -> Bool {
-    guard case .object(let members) = self.members, members.allSatisfy({ line[$0.0] == $0.1 }) else { return false }
+    guard case .object(let members) = self.members, members.allSatisfy({ line[$0.0] == $0.1 || self.isImplied($0.0, by: line) }) else {
+      return false
+    }
     let time: String = line.auditText("time")
     guard self.since <= time, time <= self.until else { return false }
-    return self.operation.isEmpty || line.auditText("operation").lowercased().contains(self.operation.lowercased())
+    return self.operation.isEmpty || AuditOperations.matches(line.auditText("operation"), filter: self.operation)
+  }
+
+  /// Whether a line has the wanted member in another form. The lines of groups and mirrors name topics in their details.
+  private func isImplied(_ key: String, by line: JSONValue) -> Bool {
+    if key == "address" { return self.members.auditText(key) == "localhost" && Self.loopback.contains(line.auditText(key)) }
+    guard key == "resource" || key == "resourceType", self.members.auditText("resourceType") == "topic" else { return false }
+    let (type, topic): (String, String) = (line.auditText("resourceType"), self.members.auditText("resource"))
+    guard type == "group" || type == "mirror", case .array(let details)? = line["details"] else { return false }
+    for case .string(let detail) in details {
+      if detail == "topic=\(topic)" { return true }
+      let partition: Substring = detail.prefix { $0 != " " }
+      if let hyphen = partition.lastIndex(of: "-"), String(partition[..<hyphen]) == topic { return true }
+    }
+    return false
   }
 }
 

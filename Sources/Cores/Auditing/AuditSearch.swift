@@ -4,6 +4,10 @@ import JSON
 /// Answers a query from one node's files, and finds what may be missing from them.
 public struct AuditSearch {
   public static let disabledReport: JSONValue = .object([("gaps", .array(["auditing is off (audit.log.enable)"]))])
+  public static let startOperation: String = "Start"
+  public static let unauditedOperation: String = "StartUnaudited"
+  private static let removalOperation: String = "LinesRemoved"
+  private static let gapCountMax: Int = 32
   private static let dropOperation: String = "LinesDropped"
   private static let byteCountMaxPerKind: Int = 4 << 20
 
@@ -13,6 +17,8 @@ public struct AuditSearch {
   private var droppedCount: Int64
   private var damagedCount: Int = 0
   private var start: String = ""
+  /// The first start with auditing on after the line that is being scanned.
+  private var nextStart: String?
   /// Matches up to this time were left out.
   private var cut: String = ""
 
@@ -20,6 +26,10 @@ public struct AuditSearch {
   public init(_ query: AuditQuery, droppedCount: Int64) { (self.query, self.droppedCount) = (query, droppedCount) }
 
   public static func dropEvent(count: Int64) -> AuditEvent { AuditEvent(Self.dropOperation, "lines", "\(count)", result: .failed) }
+
+  public static func removalEvent(_ kind: AuditKind) -> AuditEvent {
+    AuditEvent(Self.removalOperation, "kind", kind.rawValue, result: .failed)
+  }
 
   /// - Parameters:
   ///   - isFull: the kind has all its files, so rotation may have deleted one.
@@ -36,6 +46,7 @@ public struct AuditSearch {
         if kind == .node, oldest >= self.query.since, line.auditText("operation") == Self.dropOperation {
           self.droppedCount &+= Int64(line.auditText("resource")) ?? 0
         }
+        if kind == .node { self.noteGap(line, at: oldest) }
         guard isWanted, self.query.matches(line) else { continue }
         isWanted = count < self.query.limit && byteCount < Self.byteCountMaxPerKind
         if isWanted { self.lines.append(line) } else { self.cut = max(self.cut, oldest) }
@@ -45,6 +56,24 @@ public struct AuditSearch {
     if kind == .node { self.start = oldest }
     if isWanted, isFull, oldest > self.query.since {
       self.gaps.append("rotation may have deleted lines of kind '\(kind.rawValue)' before \(oldest)")
+    }
+  }
+
+  /// Takes the lines of kind `node`, the newest first.
+  private mutating func noteGap(_ line: JSONValue, at time: String) {
+    let (operation, resource): (String, String) = (line.auditText("operation"), line.auditText("resource"))
+    if operation == Self.startOperation { self.nextStart = time }
+    guard self.gaps.count < Self.gapCountMax else { return }
+    if operation == Self.removalOperation, time >= self.query.since, let kind = AuditKind(rawValue: resource) {
+      // The lines of kind `node` hold the gaps of all kinds.
+      guard kind == .node || self.query.kinds.contains(kind) else { return }
+      self.gaps.append("files of kind '\(resource)' were deleted or truncated, so lines before \(time) are missing")
+    } else if operation == Self.unauditedOperation, time <= self.query.until {
+      if let next = self.nextStart, next < self.query.since { return }
+      let end: String = " to \(self.nextStart ?? "an unknown time")"
+      // Consecutive starts with auditing off are one gap.
+      if self.gaps.last?.hasSuffix(end) == true { self.gaps.removeLast() }
+      self.gaps.append("auditing was off from \(time)\(end)")
     }
   }
 

@@ -1,3 +1,4 @@
+import ConfigCore
 import Mirrors
 import Model
 import Wire
@@ -41,7 +42,13 @@ extension AlterMirrorRequest: AuditedRequest {
   public func describe(_ response: AlterMirrorResponse, to changes: inout ChangeList) {
     guard let operation = MirrorOperation(rawValue: self.operation) else { return changes.add("mirror", self.name, response.errorCode) }
     if [.preview, .reportCopying, .reportPromoting, .reportCaughtUp].contains(operation) { return }
-    var details: [String] = ["\(operation)"] + self.configs.map { "config=\($0.name)" }
+    var details: [String] = ["\(operation)"]
+    for config in self.configs {
+      details.append((config.value == nil ? "delete " : "") + ConfigText.mirrorSetting(config.name, config.value))
+    }
+    if operation == .alter, self.configs.count == 1, let config = self.configs.first, config.name == MirrorSettings.Key.paused.rawValue {
+      if config.value == nil { details = ["resume"] } else if config.value == "true" { details = ["pause"] }
+    }
     if self.credentials != nil { details.append("credentials") }
     if self.topics.isEmpty { changes.add("mirror", self.name, response.errorCode, details) }
     for (index, topic) in self.topics.enumerated() {

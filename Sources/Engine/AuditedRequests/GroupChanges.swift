@@ -32,7 +32,7 @@ extension OffsetCommitRequest: AuditedRequest {
 
 extension OffsetDeleteRequest: AuditedRequest {
   public func describe(_ response: OffsetDeleteResponse, to changes: inout ChangeList) {
-    if response.errorCode != .none { return changes.add("group", self.groupId, response.errorCode) }
+    if response.errorCode != .none { return changes.add("group", self.groupId, response.errorCode, self.topics.map { "topic=\($0.name)" }) }
     for topic in response.topics {
       for each in topic.partitions { changes.add(topic.name, partition: each.partitionIndex, each.errorCode, group: self.groupId) }
     }
@@ -41,7 +41,9 @@ extension OffsetDeleteRequest: AuditedRequest {
 
 extension AlterShareGroupOffsetsRequest: AuditedRequest {
   public func describe(_ response: AlterShareGroupOffsetsResponse, to changes: inout ChangeList) {
-    if response.errorCode != .none { return changes.add("group", self.groupId, response.errorCode) }
+    if response.errorCode != .none {
+      return changes.add("group", self.groupId, response.errorCode, self.topics.map { "topic=\($0.topicName)" })
+    }
     for topic in self.topics {
       for each in topic.partitions { changes.ask(topic.topicName, partition: each.partitionIndex, "offset=\(each.startOffset)") }
     }
@@ -53,7 +55,9 @@ extension AlterShareGroupOffsetsRequest: AuditedRequest {
 
 extension DeleteShareGroupOffsetsRequest: AuditedRequest {
   public func describe(_ response: DeleteShareGroupOffsetsResponse, to changes: inout ChangeList) {
-    if response.errorCode != .none { return changes.add("group", self.groupId, response.errorCode) }
+    if response.errorCode != .none {
+      return changes.add("group", self.groupId, response.errorCode, self.topics.map { "topic=\($0.topicName)" })
+    }
     for topic in response.responses { changes.add("group", self.groupId, topic.errorCode, ["topic=\(topic.topicName)"]) }
   }
 }

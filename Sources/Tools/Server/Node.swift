@@ -70,6 +70,7 @@ struct Node {
       (self.bound, listeners, self.broker) = try Self.open(
         config, identity, security, server, lanes, events, log, logLevels, descriptorsMax)
       try audit?.start()
+      if audit == nil { AuditLog.noteUnauditedStart(config.broker, log: log) }
       self.console = try NodeConsole.open(
         config.broker, self.broker, NodeMetrics(self.broker, server, metrics, security.certificates), flight, listeners: listeners,
         log: log, backend: backend, security: security)

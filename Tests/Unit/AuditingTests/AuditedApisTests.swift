@@ -1,4 +1,5 @@
 import AuditedRequests
+import Auditing
 import Testing
 import Wire
 
@@ -28,6 +29,7 @@ import Wire
     for key in ApiKey.allCases {
       let (found, expected): (ApiKey?, ApiKey?) = (AuditedApis.request(key)?.apiKey, exempt.contains(key) ? nil : key)
       #expect(found == expected, "add \(key.name) either to AuditedApis or to a list above")
+      if found != nil { #expect(AuditOperations.isKnown(key.name), "add \(key.name) to AuditOperations") }
     }
   }
 }

@@ -82,6 +82,17 @@ import Testing
     #expect(self.report([Array(self.line("a").prefix(9))]).text.contains("damaged"))
   }
 
+  @Test func aPeriodWithoutAuditingIsOneGap() {
+    let node: AuditClient = AuditClient(principal: nil, address: nil, via: "node")
+    let starts: [(String, Int64)] = [("Start", 1), ("StartUnaudited", 2), ("StartUnaudited", 3), ("Start", 4), ("Start", 6)]
+    let lines: [[UInt8]] = starts.map { AuditEvent($0.0, "node", "1").line(by: node, node: 1, timeMs: $0.1) }
+    let expected: JSONValue = .array([.string("auditing was off from \(AuditEvent.time(2)) to \(AuditEvent.time(4))")])
+    #expect(self.report(lines, kind: .node)["gaps"] == expected)
+    var later: AuditQuery = AuditQuery()
+    later.since = AuditEvent.time(5)
+    #expect(self.report(lines, later, kind: .node)["gaps"] == JSONValue.array([]))
+  }
+
   @Test func aForwardedRequestIsShownOnce() {
     let controller: JSONValue = self.report(["a", "b"].map { self.line($0, via: "forwarded", node: 2) })
     let lines: [JSONValue] = AuditSearch.merge([controller, self.report([self.line("a", at: 5)])], limit: 9).lines

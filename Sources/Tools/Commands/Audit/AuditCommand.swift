@@ -3,6 +3,7 @@ import Auditing
 import ClusterAdmin
 import CommandSupport
 import JSON
+import NIOCore
 
 /// `apus audit`
 package struct AuditCommand: AsyncParsableCommand {
@@ -42,14 +43,21 @@ package struct AuditCommand: AsyncParsableCommand {
     }
     if self.since?.milliseconds ?? 0 > self.until?.milliseconds ?? .max { throw ValidationError("--since is later than --until.") }
     if self.operation?.utf8.count ?? 0 > 100 { throw ValidationError("--operation is longer than the name of any operation.") }
+    if let operation = self.operation, !AuditOperations.isKnown(operation) {
+      throw ValidationError("--operation must be part of one of these names: \(AuditOperations.names.joined(separator: ", ")).")
+    }
+    if let address = self.address, address.lowercased() != "localhost", (try? SocketAddress(ipAddress: address, port: 0)) == nil {
+      throw ValidationError("--address takes an IP address without a port, or localhost. The log has no host names.")
+    }
   }
 
   private var query: AuditQuery {
     let type: String? = self.topic != nil ? "topic" : self.group != nil ? "group" : nil
     let name: String? = self.topic ?? self.group ?? self.resource
-    let principal: String? = self.principal.map { $0.hasPrefix("User:") ? $0 : "User:\($0)" }
+    let principal: String? = self.principal.map { $0.lowercased().hasPrefix("user:") ? "User:\($0.dropFirst(5))" : "User:\($0)" }
     var query: AuditQuery = AuditQuery(members: [
-      ("resource", name), ("resourceType", type), ("principal", principal), ("address", self.address), ("result", self.result?.rawValue),
+      ("resource", name), ("resourceType", type), ("principal", principal), ("address", self.address?.lowercased()),
+      ("result", self.result?.rawValue),
     ])
     if !self.kind.isEmpty { query.kinds = self.kind }
     (query.operation, query.limit) = (self.operation ?? "", self.limit)
@@ -61,19 +69,21 @@ package struct AuditCommand: AsyncParsableCommand {
     let survey: AuditSurvey = try await AuditSurvey(self.query, self.options.configuration())
     let (lines, hasMore): ([JSONValue], Bool) = AuditSearch.merge(survey.reports.map { $0.report }, limit: self.limit)
     if self.json {
+      let starts: [(String, JSONValue)] = survey.reports.map { ("\($0.node)", $0.report["start"] ?? JSONValue.null) }
+      let warnings: [JSONValue] = survey.gaps.map { .string($0) }
       Listing.print(
-        .object([("lines", .array(lines)), ("hasMore", .bool(hasMore)), ("warnings", .array(survey.gaps.map { .string($0) }))]))
+        .object([("lines", .array(lines)), ("hasMore", .bool(hasMore)), ("warnings", .array(warnings)), ("starts", .object(starts))]))
     } else if lines.isEmpty {
       StandardError.line(
         "No matching lines of kind \(self.query.kinds.map { $0.rawValue }.joined(separator: ", ")); --kind selects others.")
-      for (node, report) in survey.reports where report.auditText("start") > self.query.since {
-        StandardError.line("The audit log of node \(node) begins at \(report.auditText("start")).")
-      }
     } else {
       var table: ResultTable = ResultTable(["time", "node", "principal", "address", "via", "operation", "resource", "result", "details"])
       for line in lines { table.add(Self.row(line)) }
       table.print(json: false)
       if hasMore { StandardError.line("There are older lines: raise --limit, or set --until.") }
+    }
+    for (node, report) in survey.reports where !self.json && report.auditText("start") > self.query.since {
+      StandardError.line("The audit log of node \(node) begins at \(report.auditText("start")). Earlier operations may be missing.")
     }
     for gap in survey.gaps { StandardError.line("Warning: \(gap)") }
     if !survey.gaps.isEmpty { throw ExitCode(2) }

@@ -35,9 +35,16 @@ final class AuditLog: AuditRecorder {
   init?(_ config: BrokerConfig, log: Logger) {
     guard config.audit.isEnabled else { return nil }
     (self.node, self.log) = (config.nodeID.rawValue, log)
-    self.files = AuditFiles(
-      directory: config.audit.directory ?? config.metadataLogDirectory,
-      rotation: AuditRotation(fileByteCount: config.audit.fileByteCount, fileCount: config.audit.fileCount))
+    self.files = AuditFiles(config)
+  }
+
+  /// Marks the start of a gap in the log of an earlier run, if there is one. Blocks.
+  static func noteUnauditedStart(_ config: BrokerConfig, log: Logger) {
+    let (files, node): (AuditFiles, Int32) = (AuditFiles(config), config.nodeID.rawValue)
+    guard files.loadSizes() else { return }
+    let event: AuditEvent = AuditEvent(AuditSearch.unauditedOperation, "node", "\(node)")
+    var lines: ArraySlice<[UInt8]> = [event.line(by: Self.itself, node: node, timeMs: WallClock.milliseconds())]
+    do { try files.append(&lines, to: .node) } catch { log.warning("cannot record in the audit log that auditing is off: \(error)") }
   }
 
   /// Blocks. A node with a full disk must still start, so that it can delete data.
@@ -45,7 +52,11 @@ final class AuditLog: AuditRecorder {
     do { try self.files.prepare() } catch {
       if error.kind != .noSpace { throw StartError(.configuration, "\(Keys.audit.directory.name): \(error)") }
     }
-    self.record(.node, by: Self.itself, AuditEvent("Start", "node", "\(self.node)"))
+    self.writer.sync {
+      _ = self.files.loadSizes()
+      self.recordRemovals()
+    }
+    self.record(.node, by: Self.itself, AuditEvent(AuditSearch.startOperation, "node", "\(self.node)"))
   }
 
   /// Blocks, but not for a disk that hangs.
@@ -95,6 +106,21 @@ final class AuditLog: AuditRecorder {
     if self.append([line], to: .node) == 0 { self.queue.withLock { $0.noteReported(count) } }
   }
 
+  /// Runs on the writer's queue. A removal whose line cannot be written is found again by the next call.
+  private func recordRemovals() {
+    for kind in AuditKind.allCases {
+      guard let difference = try? self.files.sizeDifference(kind) else { continue }
+      if difference < 0 {
+        let line: [UInt8] = AuditSearch.removalEvent(kind).line(by: Self.itself, node: self.node, timeMs: WallClock.milliseconds())
+        guard self.append([line], to: .node) == 0 else {
+          self.queue.withLock { $0.noteDropped(1) }
+          continue
+        }
+      }
+      self.files.adjustSize(kind, by: difference)
+    }
+  }
+
   /// Returns the number of lines that are lost.
   private func append(_ lines: [[UInt8]], to kind: AuditKind) -> Int {
     var rest: ArraySlice<[UInt8]> = lines[...]
@@ -120,7 +146,10 @@ final class AuditLog: AuditRecorder {
   }
 
   private func report(_ query: AuditQuery) throws -> [UInt8] {
-    self.writer.sync { self.flush() }
+    self.writer.sync {
+      self.flush()
+      self.recordRemovals()
+    }
     var search: AuditSearch = AuditSearch(query, droppedCount: self.queue.withLock { $0.unreportedCount })
     for kind in AuditKind.allCases {
       var files: ArraySlice<(file: PosixFile, byteCount: Int)> = try self.writer.sync { try self.files.snapshot(kind) }[...]

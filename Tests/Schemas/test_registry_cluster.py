@@ -232,7 +232,7 @@ def test_a_late_restore_replaces_no_newer_schema(site):
 def test_doctor_names_a_skipped_record_until_it_is_replaced(site):
     register(site.registry, "a")
     key = {"keytype": "SCHEMA", "subject": "b", "version": 1, "magic": 1}
-    producer = Producer({"bootstrap.servers": site.bootstrap})
+    producer = Producer({"bootstrap.servers": site.bootstrap, "client.id": "apus-schema-restore"})
     producer.produce("_schemas", json.dumps({"id": 1, "schema": '"int"'}), json.dumps(key, separators=(",", ":")))
     assert producer.flush(60) == 0
     wait_until(lambda: "skips offset 1 of _schemas: version 1 of subject 'b' has ID 1" in doctor(site), "it is reported", 60)
@@ -242,6 +242,50 @@ def test_doctor_names_a_skipped_record_until_it_is_replaced(site):
     producer.produce("_schemas", json.dumps({"id": 3, "schema": '"long"'}), json.dumps(key))
     assert producer.flush(60) == 0
     wait_until(lambda: "ID 2 was overwritten" in doctor(site), "that is reported too", 60)
+
+
+@pytest.mark.parametrize("is_idempotent", [False, True])
+def test_another_producer_cannot_overwrite_a_schema(site, is_idempotent):
+    def write(subject, *values):
+        """Each is a batch, and all are in flight together."""
+        errors, key = [], json.dumps({"keytype": "SCHEMA", "subject": subject, "version": 1, "magic": 1})
+        for value in values:
+            producer.produce("_schemas", value and json.dumps(value), key, on_delivery=lambda error, _: errors.append(error))
+        assert producer.flush(60) == 0
+        return [error and error.name() for error in errors]
+
+    producer = Producer({"bootstrap.servers": site.bootstrap, "batch.num.messages": 1, "enable.idempotence": is_idempotent})
+    register(site.registry, "a")
+    for value in {"id": 2, "schema": '"int"'}, {"id": 1, "schema": '"int"'}, "no object", None:
+        assert write("a", value) == ["INVALID_RECORD"]
+    assert names(site.registry) == {1: "A"} and "it would replace version 1 of subject 'a'" in site.log_text()
+    first = {"id": 2, "schema": '"int"'}
+    assert write("b", first, first | {"deleted": True}, None, {"id": 200_000, "schema": '"long"'}) == [None] * 4
+    assert get(site.registry, "/subjects/b/versions/1")["id"] == 200_000
+    assert write("c", {"id": 3, "schema": '"B"', "references": [{"name": "B", "subject": "b", "version": 1}]}) == ["INVALID_RECORD"]
+
+
+def test_of_two_producers_that_race_for_a_version_one_is_rejected(site):
+    register(site.registry, "a")
+    producers = [Producer({"bootstrap.servers": site.bootstrap, "linger.ms": 0}) for _ in range(2)]
+    for version in range(1, 21):
+        results, key = {}, json.dumps({"keytype": "SCHEMA", "subject": "b", "version": version, "magic": 1})
+        for number, producer in enumerate(producers, 2 * version):
+            value = json.dumps({"id": number, "schema": json.dumps({"type": "fixed", "name": "B", "size": number})})
+            producer.produce("_schemas", value, key, on_delivery=lambda error, _, n=number, to=results: to.update({n: error}))
+        assert [producer.flush(60) for producer in producers] == [0, 0]
+        assert [error.name() for error in results.values() if error] == ["INVALID_RECORD"]
+        assert results[get(site.registry, f"/subjects/b/versions/{version}")["id"]] is None
+
+
+def test_another_producer_restores_a_deleted_topic_beside_running_brokers(site):
+    register(site.registry, "a")
+    backup = site.apus("consume", "_schemas", "--from-beginning", "--exit-at-end", "--format", "%k\t%s\n").stdout
+    site.apus("topic", "delete", "_schemas", "--yes")
+    site.apus("topic", "create", "_schemas", "--partitions", 1, "--config", "cleanup.policy=compact")
+    assert "has lost schemas" in register(site.registry, "b", "B").text
+    subprocess.run(["kcat", "-P", "-b", site.bootstrap, "-t", "_schemas", "-K", "\t"], input=backup, text=True, check=True, timeout=60)
+    assert register(site.registry, "b", "B").ok and names(site.registry) == {1: "A", 100_002: "B"}
 
 
 def test_retention_deletes_no_schema(tmp_path):

@@ -10,6 +10,8 @@ public enum RegistryMutant: String, Hashable, Sendable, CaseIterable {
   case trustsUnconfirmedAppend
   /// New IDs follow those in the topic, although it is known to have lost some.
   case forgetsLostIDs
+  /// A client learns an ID that `UsedIDs` does not cover.
+  case revealsUnnotedIDs
   /// Protobuf schemas with the same text share an ID, although they number their messages differently.
   case ignoresMessageIndexes
 }

@@ -1,3 +1,4 @@
+import JSON
 import Model
 import Schemas
 
@@ -18,6 +19,8 @@ public struct RegistryReplica: Sendable {
     /// See `MetadataImage.schemaTakeoverCount`.
     public var takeoverCount: Int32?
     public var usedIDs: UsedIDs?
+    /// The controller is of a release without `UsedIDs`.
+    public var rejectsNote: Bool = false
 
     public init() {}
   }
@@ -81,8 +84,8 @@ public struct RegistryReplica: Sendable {
     if hasReadFailed || self.log.readAt == nil { return .readAgain }
     if let known = self.backup, self.log.offset < known.end { self.backup?.lastLostUpload = known.lastUpload }
     var causes: [String] = [cluster.takeoverCount?.description, self.backup?.lastLostUpload?.description].compactMap { $0 }
-    // It cannot store `UsedIDs`, so any topic may have replaced another.
-    if cluster.isAdopted { causes.append("adopted") }
+    // Without `UsedIDs`, any topic may have replaced another, and any new leader may have lost records.
+    if cluster.isAdopted || cluster.rejectsNote { causes.append("\(self.log.head?.epoch ?? 0)-unnoted") }
     self.log.machine.takeover = causes.isEmpty ? nil : "\(self.log.head?.id ?? .zero)-\(causes.joined(separator: "-"))"
     self.log.machine.lastLostID = max(self.log.highestSeenID, cluster.usedIDs?.lastLostID(in: self.usedIDs) ?? 0)
     let decision: RegistryDecision = self.log.machine.decide(request, allows: allows)
@@ -115,9 +118,22 @@ public struct RegistryReplica: Sendable {
 
   /// What to store instead of this note, if anything.
   public func renewal(of stored: UsedIDs?) -> UsedIDs? {
-    let limit: Int = stored.map { max($0.id, $0.lastLostID(in: self.usedIDs)) } ?? 0
-    return self.log.readAt != nil && self.usedIDs.id > limit ? self.usedIDs : nil
+    self.log.readAt != nil && self.usedIDs.id > self.lastCoveredID(by: stored) ? self.usedIDs : nil
   }
+
+  /// The note that must be stored before a client gets this response, if any.
+  public func note(before decision: RegistryDecision, in cluster: Cluster) -> UsedIDs? {
+    if cluster.isAdopted || cluster.rejectsNote || self.log.machine.mutant.is(.revealsUnnotedIDs) { return nil }
+    guard !decision.records.isEmpty || self.renewal(of: cluster.usedIDs) != nil, let id = JSONValue(objectIn: decision.body)?["id"]?.asInt,
+      id > self.lastCoveredID(by: cluster.usedIDs)
+    else { return nil }
+    return UsedIDs(topicID: self.usedIDs.topicID, id: max(id, self.usedIDs.id))
+  }
+
+  private func lastCoveredID(by stored: UsedIDs?) -> Int { stored.map { max($0.id, $0.lastLostID(in: self.usedIDs)) } ?? 0 }
+
+  /// For records of another producer. The log must have been read to its end.
+  public func firstLoss(by records: [RegistryRecord]) -> String? { OverwriteCheck.firstLoss(by: records, in: self.log.machine.state) }
 
   /// For an operator. The note must be older than the last read of the log.
   public func warnings(given stored: UsedIDs?) -> [String] {

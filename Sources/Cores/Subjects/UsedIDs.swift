@@ -2,8 +2,10 @@ import Model
 
 /// A note in the cluster's metadata that outlasts `_schemas`: that topic's ID, and its highest schema ID.
 ///
-/// It is renewed before a registration gets its response. That can fail, so after a loss, new IDs begin well above it.
+/// No response reveals an ID before the note covers it. After a loss, new IDs begin well above it.
 public struct UsedIDs: Equatable, Sendable, CustomStringConvertible {
+  /// For asking the controller whether it accepts such notes.
+  public static let example: UsedIDs = UsedIDs(topicID: .zero, id: 0)
   static let gap: Int = 100_000
 
   let topicID: KafkaUUID

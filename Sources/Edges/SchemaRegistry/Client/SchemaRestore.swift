@@ -5,6 +5,9 @@ import Subjects
 
 /// Checks the records that an operator writes to `_schemas` against those that it has.
 package enum SchemaRestore {
+  /// Of a producer that has checked its records. The broker checks those of others, batch by batch.
+  package static let clientID: String = "apus-schema-restore"
+
   /// What the records would do to schemas that they do not know. Reads the whole topic.
   package static func conflicts(of records: [ProducerRecord], _ admin: KafkaAdmin) async throws(KafkaError) -> [String] {
     let state: RegistryState = try await admin.cluster.retrying("reading \(SchemaTopic.name)") { () throws(KafkaError) in

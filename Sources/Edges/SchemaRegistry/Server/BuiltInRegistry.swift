@@ -4,6 +4,7 @@ import Crypto
 import KafkaClient
 import Logging
 import Model
+import NIOCore
 import Schemas
 import Subjects
 import Synchronization
@@ -20,7 +21,7 @@ package actor BuiltInRegistry {
 
   package nonisolated let measures: Mutex<Measures> = Mutex(Measures())
   private let executor: RegistryExecutor = RegistryExecutor()
-  private let cluster: @Sendable () -> RegistryReplica.Cluster
+  private let readCluster: @Sendable () -> RegistryReplica.Cluster
   /// Nil until the broker serves.
   private let client: @Sendable () -> ClientConfiguration?
   /// Nil if the object store does not respond soon.
@@ -33,6 +34,7 @@ package actor BuiltInRegistry {
   private var replica: RegistryReplica
   private let memo: WorkerMemo
   private var nextNote: ContinuousClock.Instant = .now
+  private var isNoteRejected: Bool = false
   private var publish: (@Sendable (RegistryState) -> Void)?
   private var published: (offset: Int64, head: RegistryLog.Head?)?
   private var follower: Task<Void, Never>?
@@ -51,7 +53,7 @@ package actor BuiltInRegistry {
     cluster: @escaping @Sendable () -> RegistryReplica.Cluster, client: @escaping @Sendable () -> ClientConfiguration?,
     readBackup: @escaping @Sendable () async -> RegistryReplica.Backup?, report: @escaping @Sendable (String, [String]) -> Void
   ) {
-    (self.log, self.cluster, self.client, self.readBackup) = (log, cluster, client, readBackup)
+    (self.log, self.readCluster, self.client, self.readBackup) = (log, cluster, client, readBackup)
     let memo: WorkerMemo = WorkerMemo { request throws(SchemaError) in try worker.respond(to: request) }
     var machine: RegistryMachine = RegistryMachine(
       service: { request throws(SchemaError) in try memo.respond(to: request) }, md5: { Array(Insecure.MD5.hash(data: $0)) })
@@ -62,6 +64,12 @@ package actor BuiltInRegistry {
 
   package nonisolated var unownedExecutor: UnownedSerialExecutor { self.executor.asUnownedSerialExecutor() }
 
+  private func cluster() -> RegistryReplica.Cluster {
+    var cluster: RegistryReplica.Cluster = self.readCluster()
+    cluster.rejectsNote = self.isNoteRejected
+    return cluster
+  }
+
   /// Follows the log until `stop`.
   package func start() {
     guard self.follower == nil else { return }
@@ -71,7 +79,7 @@ package actor BuiltInRegistry {
         await self.catchUp()
         let problem: String? = self.failure?.description ?? self.replica.reasonToWait(given: note)
         self.report(self.topic == nil ? "" : problem ?? "", self.replica.warnings(given: problem == nil ? note : nil))
-        await self.noteUsedIDs()
+        await self.renewNote()
       }
       await self.topic.take()?.admin.close()
     }
@@ -113,25 +121,46 @@ package actor BuiltInRegistry {
     if request.isLookupByID || self.failure != nil,
       let known = await self.decide(request, { $0.knownResponse(to: request, hasReadFailed: $1, allows: allows) })
     {
-      return known
+      return request.isLookupByID ? known : await self.noted(known)
     }
     while true {
       await self.catchUp()
       switch await self.decide(request, { $0.response(to: request, hasReadFailed: $1, allows: allows) }) {
-      case .ready(let decision): return decision
+      case .ready(let decision): return await self.noted(decision)
       case .readAgain: if let failure = self.failure { return Self.failed(failure) }
       case .write:
         let deadline: ContinuousClock.Instant = .now + .seconds(15) - self.decidingTime
         let write: Task<RegistryDecision, Never> = Task { [previous = self.lastWrite] in
           _ = await previous?.value
-          let decision: RegistryDecision = await self.write(request, allows, deadline: deadline)
-          await self.noteUsedIDs()
-          return decision
+          return await self.noted(self.write(request, allows, deadline: deadline))
         }
         self.lastWrite = write
         return await write.value
       }
     }
+  }
+
+  /// Why another producer may not append this batch to the log, which ends at `end`, or else whether it was compared with the log.
+  /// A cluster that never ran this registry allows all.
+  package func review(_ batch: ByteBuffer, after end: Int64) async -> Result<Bool, ApiError> {
+    // The append rejects a corrupt batch.
+    guard self.follower != nil || self.cluster().usedIDs != nil, let batches = try? SchemaTopic.batches(in: batch) else {
+      return .success(false)
+    }
+    self.start()
+    let deadline: ContinuousClock.Instant = .now + .seconds(3)
+    await self.catchUp()
+    // A failure that needs an operator must not prevent the restore.
+    while self.failure?.isRetriable == true || self.replica.log.offset < end && self.failure?.code == nil {
+      guard .now < deadline else {
+        return .failure(ApiError(.notEnoughReplicas, "The broker cannot read \(SchemaTopic.name) to check the batch."))
+      }
+      try? await Task.sleep(for: .milliseconds(10))
+      await self.catchUp()
+    }
+    guard let loss = self.replica.firstLoss(by: batches.flatMap { $0.records.map { $0.record } }) else { return .success(true) }
+    self.log.warning("schema registry rejects a producer's batch", metadata: ["reason": "it would \(loss)"])
+    return .failure(ApiError(.invalidRecord, "The batch would \(loss). Restore schemas with `apus produce`, as Docs/schemas.md describes."))
   }
 
   private static func failed(_ error: KafkaError) -> RegistryDecision {
@@ -150,6 +179,12 @@ package actor BuiltInRegistry {
     if self.replica.backup == nil, self.nextBackupRead <= .now {
       self.nextBackupRead = .now + .seconds(10)
       self.replica.backup = await self.readBackup()
+    }
+    // An ID must be chosen with the knowledge that it cannot be noted.
+    if self.cluster().usedIDs == nil, !self.cluster().isAdopted, !self.isNoteRejected, let error = await self.store(.example, isTrial: true),
+      !self.isNoteRejected
+    {
+      return Self.failed(error)
     }
     var cause: KafkaError = KafkaError(.timeout, "too many concurrent changes")
     for _ in 0..<1_000 where .now - self.decidingTime < deadline {
@@ -194,14 +229,32 @@ package actor BuiltInRegistry {
     return self.replica.adopt(write, of: copy)
   }
 
-  private func noteUsedIDs() async {
-    let note: UsedIDs? = self.replica.renewal(of: self.cluster().usedIDs)
-    guard self.failure == nil, self.nextNote <= .now, let note, !self.cluster().isAdopted else { return }
-    do { try await self.connect().admin.alterConfigs(.allBrokers, [Keys.cluster.usedSchemaIDs.name: .set(note.description)]) } catch {
-      // A controller of an earlier release rejects the key.
-      self.nextNote = .now + .seconds(error.isRetriable ? 10 : 60)
-      self.log.warning("schema registry cannot note its used IDs", metadata: ["reason": "\(error)"])
+  private func noted(_ decision: RegistryDecision) async -> RegistryDecision {
+    guard let note = self.replica.note(before: decision, in: self.cluster()), let error = await self.store(note), !self.isNoteRejected
+    else { return decision }
+    return RegistryDecision(RegistryError(.timedOut, "The schema is stored, but the controller has not noted its ID. Retry. \(error)"))
+  }
+
+  private func renewNote() async {
+    let cluster: RegistryReplica.Cluster = self.cluster()
+    // Another broker may have stored it after an upgrade of the controllers.
+    if cluster.usedIDs != nil, self.replica.renewal(of: cluster.usedIDs) == nil { self.isNoteRejected = false }
+    guard self.failure == nil, self.nextNote <= .now, !cluster.isAdopted, let note = self.replica.renewal(of: cluster.usedIDs) else {
+      return
     }
+    _ = await self.store(note)
+  }
+
+  private func store(_ note: UsedIDs, isTrial: Bool = false) async -> KafkaError? {
+    let change: [String: ConfigChange] = [Keys.cluster.usedSchemaIDs.name: .set(note.description)]
+    do { try await self.connect().admin.alterConfigs(.allBrokers, change, validateOnly: isTrial) } catch {
+      if !error.isRetriable { self.isNoteRejected = true }
+      if self.nextNote <= .now { self.log.warning("schema registry cannot note its used IDs", metadata: ["reason": "\(error)"]) }
+      self.nextNote = .now + .seconds(error.isRetriable ? 10 : 60)
+      return error
+    }
+    self.isNoteRejected = false
+    return nil
   }
 
   // MARK: - Reading

@@ -35,7 +35,7 @@ struct SchemaTopic: Sendable {
   }
 
   /// Stops early if they decompress to much. The rest is fetched again.
-  private static func batches(in bytes: ByteBuffer) throws(RecordError) -> [RegistryLog.Batch] {
+  static func batches(in bytes: ByteBuffer) throws(RecordError) -> [RegistryLog.Batch] {
     var (sequence, batches, byteCount): (BatchSequence, [RegistryLog.Batch], Int) = (BatchSequence(bytes), [], 0)
     let workspace: RecordWorkspace = RecordWorkspace()
     while byteCount < 16 << 20, let view = try sequence.next() {

@@ -14,6 +14,8 @@ final class Catalog: Sendable {
   /// Those with a partition that could not be opened, by name: none, mostly.
   private let offlineTopics: TreeDictionary<String, HostedTopic>
   let lingering: LingeringBrokers
+  /// Every produce request is compared with it.
+  let schemaTopic: HostedTopic?
 
   init(image: MetadataImage) {
     self.image = image
@@ -21,6 +23,7 @@ final class Catalog: Sendable {
     self.topicsByID = [:]
     self.offlineTopics = [:]
     self.lingering = LingeringBrokers()
+    self.schemaTopic = nil
   }
 
   private init(
@@ -29,6 +32,7 @@ final class Catalog: Sendable {
   ) {
     (self.image, self.topicsByName, self.topicsByID, self.offlineTopics) = (image, topicsByName, topicsByID, offlineTopics)
     self.lingering = lingering
+    self.schemaTopic = topicsByName[TopicName.schemas]
   }
 
   /// The next state. `lingering`: nil if no broker changed.

@@ -1,5 +1,7 @@
 import Base
 import ConfigCore
+import Model
+import NIOCore
 import Records
 import Synchronization
 
@@ -8,6 +10,12 @@ public final class KnownSchemas: Sendable {
   public typealias Lookup = @Sendable (SchemaTag, _ subjects: [String]) -> Bool
   /// Reads to the topic's present end, publishes, and then reports why it could not. It does so soon, and on a thread that may append.
   public typealias Refresh = @Sendable (_ done: @escaping @Sendable (_ failure: String?) -> Void) -> Void
+
+  /// Why a producer may not append a batch to `_schemas`, or else whether the batch was compared with that topic.
+  public typealias Verdict = Result<Bool, ApiError>
+  /// Judges a batch for `_schemas`, which ends at `end`. It does so soon, and on a thread that may append.
+  public typealias Review =
+    @Sendable (_ clientID: String?, _ batch: ByteBuffer, _ end: Int64, _ done: @escaping @Sendable (Verdict) -> Void) -> Void
 
   /// The client ID of that reader, and of the registry.
   public static let clientID: String = "apus-schema-registry"
@@ -23,6 +31,7 @@ public final class KnownSchemas: Sendable {
   }
 
   private let source: Mutex<Source> = Mutex(Source())
+  let review: Mutex<Review?> = Mutex(nil)
   private let generation: Atomic<Int> = Atomic(0)
   private let needed: Atomic<Bool> = Atomic(false)
 
@@ -34,6 +43,8 @@ public final class KnownSchemas: Sendable {
     self.source.withLock { $0.refresh = refresh }
     if self.isNeeded { refresh { _ in } }
   }
+
+  public func reviewWrites(_ review: @escaping Review) { self.review.withLock { $0 = review } }
 
   public func publish(_ lookup: @escaping Lookup) {
     // Freeing a large registry must not hold the lock.

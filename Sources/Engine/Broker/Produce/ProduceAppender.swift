@@ -38,7 +38,7 @@ final class ProduceAppender: Sendable {
   /// Appends where this broker leads, and refuses the rest.
   func serveProduce(_ context: RequestContext, _ request: ProduceRequest, _ admission: TransactionAdmission = .none) {
     let catalog = self.cache.catalog
-    guard self.node.schemas.isNeeded else {
+    guard self.node.schemas.isNeeded || self.waitsForSchemas || SchemaTopicWrite(context, request, catalog) != nil else {
       _ = self.append(context, request, admission, catalog)
       return
     }
@@ -53,13 +53,31 @@ final class ProduceAppender: Sendable {
 
   private func serve(_ first: TransactionalProduces.Item?) {
     var next = first
-    while let item = next, self.append(item.context, item.request, item.admission, self.cache.catalog) {
+    while let item = next, !self.startReview(of: item), self.append(item.context, item.request, item.admission, self.cache.catalog) {
       next = self.lines.next(item.context.client.connectionID)
     }
   }
 
+  /// False if the request needs none.
+  private func startReview(of item: TransactionalProduces.Item) -> Bool {
+    guard let write = SchemaTopicWrite(item.context, item.request, self.cache.catalog),
+      let review = self.node.schemas.review.withLock({ $0 })
+    else { return false }
+    self.undecidedCount.add(1, ordering: .releasing)
+    write.submit(to: review, item.context, item.request) { request, verdict in
+      if self.append(item.context, request, item.admission, self.cache.catalog, schemaTopicVerdict: verdict) {
+        self.serve(self.lines.next(item.context.client.connectionID))
+      }
+      self.undecidedCount.subtract(1, ordering: .releasing)
+    }
+    return true
+  }
+
   /// False if the request waits for the schema registry.
-  private func append(_ context: RequestContext, _ request: ProduceRequest, _ admission: TransactionAdmission, _ catalog: Catalog) -> Bool {
+  private func append(
+    _ context: RequestContext, _ request: ProduceRequest, _ admission: TransactionAdmission, _ catalog: Catalog,
+    schemaTopicVerdict: KnownSchemas.Verdict = .success(false)
+  ) -> Bool {
     let usesTopicIDs = context.version >= 13
     var response = ProduceResponse()
     response.responses.reserveCapacity(request.topicData.count)
@@ -75,6 +93,8 @@ final class ProduceAppender: Sendable {
         var partition = ProduceResponse.PartitionProduceResponse(index: partitionData.index, baseOffset: -1)
         if !isAllowed {
           partition.fail(.topicAuthorizationFailed)
+        } else if case .failure(let error) = schemaTopicVerdict, topic?.name == TopicName.schemas {
+          partition.fail(error.code, error.message)
         } else if let topic {
           let (row, column) = (response.responses.count, answered.partitionResponses.count)
           var isUndecided = false
@@ -82,6 +102,8 @@ final class ProduceAppender: Sendable {
           if isUndecided {
             undecided.append((topic, row, column))
             partition = .init(index: partitionData.index, baseOffset: -1)
+          } else if partition.errorCode == .offsetOutOfRange, case .success(true) = schemaTopicVerdict {
+            partition.fail(.notEnoughReplicas, "\(TopicName.schemas) changed while the batch was checked.")
           }
         } else {
           partition.fail(Catalog.unknownTopicCode(reference))

@@ -106,8 +106,12 @@ struct ProduceCommand: AsyncParsableCommand {
     let tally = Tally()
     // Before anything is connected: without an input there is nothing to do.
     let reader = try self.openInput()
-    let producer = try KafkaProducer(
-      try self.producerConfiguration(), onDelivery: { tally.note($0) }, onConnectivity: { ConnectivityReport.show($0) })
+    var configuration: ProducerConfiguration = try self.producerConfiguration()
+    if self.topic == TopicName.schemas {
+      let conflicts: [String]? = try await ClusterCommand.withAdmin(configuration.client) { try await SchemaBackup.conflicts(of: [], $0) }
+      if conflicts != nil { configuration.client.clientID = SchemaRestore.clientID }
+    }
+    let producer = try KafkaProducer(configuration, onDelivery: { tally.note($0) }, onConnectivity: { ConnectivityReport.show($0) })
     var progress = ProgressLine(verb: "produced")
     var bytes = 0
     var problem: (any Error)?

@@ -18,11 +18,17 @@ struct SchemaBackup {
     return .accepted
   }
 
-  func check(_ admin: KafkaAdmin) async throws {
-    var conflicts: [String] = []
-    do throws(KafkaError) { conflicts = try await SchemaRestore.conflicts(of: self.lines.map { $0.record }, admin) } catch {
+  /// Nil if the user may not read the topic.
+  static func conflicts(of records: [ProducerRecord], _ admin: KafkaAdmin) async throws -> [String]? {
+    do throws(KafkaError) { return try await SchemaRestore.conflicts(of: records, admin) } catch {
       guard error.code == .topicAuthorizationFailed else { throw error }
-      StandardError.notice("Warning: without READ on \(TopicName.schemas), it is not checked whether these records replace other schemas")
+      return nil
+    }
+  }
+
+  func check(_ admin: KafkaAdmin) async throws {
+    guard let conflicts = try await Self.conflicts(of: self.lines.map { $0.record }, admin) else {
+      return StandardError.notice("Warning: without READ on \(TopicName.schemas), only the broker checks these records, batch by batch")
     }
     if conflicts.isEmpty { return }
     throw CommandFailure(

@@ -63,6 +63,12 @@ struct NodeRegistry: Sendable {
       broker.noteRegistry(problem: problem, warning: lines.joined(separator: "\n"))
     }
     broker.schemas.connect { [self] in self.refresh($0) }
+    broker.schemas.reviewWrites { [registry = self.registry] clientID, batch, end, done in
+      Task {
+        let verdict: KnownSchemas.Verdict = clientID == SchemaRestore.clientID ? .success(false) : await registry.review(batch, after: end)
+        DispatchQueue.global().async { done(verdict) }
+      }
+    }
   }
 
   /// A produce request waits for this, and so does the rest of its connection.

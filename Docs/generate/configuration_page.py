@@ -42,7 +42,7 @@ The first source that sets a broker key wins:
 7. The `KAFKA_` variables of Kafka's container images.
 8. The default.
 
-```console
+```sh example
 APUS_LOG_RETENTION_HOURS=24 apus start --config server.properties --set num.partitions=6
 ```
 

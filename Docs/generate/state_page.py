@@ -10,7 +10,7 @@ Besides its records, an application needs state such as committed offsets, schem
 [restore](restore.md) or a [mirror](mirroring.md) brings to the new cluster, and what you must create yourself. These commands change
 nothing, and print a `Not carried:` line for what would be missing:
 
-```console
+```sh example
 apus cluster restore --from s3://backups/first --preview
 apus mirror status
 ```

@@ -4,6 +4,7 @@ import re
 from collections import Counter
 from itertools import pairwise
 from pathlib import Path
+from textwrap import dedent
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = sorted(str(path.relative_to(ROOT)) for pattern in ["*.md", "Docs/**/*.md"] for path in ROOT.glob(pattern))
@@ -59,12 +60,21 @@ def check_output(page: str, marker: str, output: str) -> None:
 
     `...` matches any text, and the width of table columns is ignored.
     """
-    printed = iter(output.split(SEPARATOR))
-    for (kind, commands), (next_kind, expected) in pairwise([*FENCE.findall(read(page)), ("", "")]):
-        if kind != marker:
-            continue
-        text = next(printed)
-        lines = (" ".join(line.split()) for line in text.splitlines())
-        for wanted in expected.splitlines() if next_kind == "output" else []:
-            pattern = ".*".join(map(re.escape, " ".join(wanted.split()).split("...")))
-            assert any(re.fullmatch(pattern, line) for line in lines), f"{page}:\n{commands}did not print {wanted!r}, but:\n{text}"
+    for (commands, expected), text in zip(with_output(page, marker), output.split(SEPARATOR), strict=True):
+        check_block(page, commands, expected, text)
+
+
+def with_output(page: str, marker: str) -> list[tuple[str, str]]:
+    """Each block with this marker, and the `output` block after it, if any."""
+    return [
+        (dedent(commands), expected if next_kind == "output" else "")
+        for (kind, commands), (next_kind, expected) in pairwise([*FENCE.findall(read(page)), ("", "")])
+        if kind == marker
+    ]
+
+
+def check_block(page: str, commands: str, expected: str, text: str) -> None:
+    lines = (" ".join(line.split()) for line in text.splitlines())
+    for wanted in expected.splitlines():
+        pattern = ".*".join(map(re.escape, " ".join(wanted.split()).split("...")))
+        assert any(re.fullmatch(pattern, line) for line in lines), f"{page}:\n{commands}did not print {wanted!r}, but:\n{text}"

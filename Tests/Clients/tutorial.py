@@ -2,24 +2,17 @@
 
 import os
 import signal
-import socket
 import subprocess
 from contextlib import suppress
 
-import pytest
-
+from examples import skip_if_in_use
 from manual import check_output, script
 
 PAGE, MARKER = "Docs/tutorial.md", "sh tutorial"
 
 
 def follow_tutorial(apus, directory):
-    # The ports are fixed, and the commands must not reach a cluster that is already running.
-    for port in [*range(9092, 9098), *range(9644, 9647)]:
-        try:
-            socket.create_server(("127.0.0.1", port)).close()
-        except OSError:
-            pytest.skip(f"port {port} of the tutorial is in use")
+    skip_if_in_use(*range(9092, 9098), *range(9644, 9647))
     command = ["bash", "-euxo", "pipefail", "-c", script(PAGE, MARKER)]
     environment = {"PATH": f"{apus.parent}:/usr/bin:/bin", "HOME": str(directory)}
     with subprocess.Popen(

@@ -2,11 +2,11 @@
 
 import os
 import re
-import socket
 import subprocess
 
 import pytest
 
+from examples import skip_if_in_use
 from Harness.apus_process import BINARY, ROOT
 from manual import PAGES, blocks, check_output, script
 from tutorial import follow_tutorial
@@ -17,12 +17,8 @@ pytestmark = pytest.mark.serial
 
 
 def run_page(page, directory):
-    """Returns the output. The ports are fixed, so check them first: the examples must not modify a cluster that is already running."""
-    for port in [*range(9092, 9098), *range(9644, 9647)]:
-        try:
-            socket.create_server(("127.0.0.1", port)).close()
-        except OSError:
-            pytest.skip(f"port {port} of the cluster is in use")
+    """Returns the output."""
+    skip_if_in_use(*range(9092, 9098), *range(9644, 9647))
     text = script(page, "sh cluster")
     if not text.startswith("make cluster"):
         text = "make cluster\n" + text

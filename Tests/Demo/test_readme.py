@@ -16,6 +16,25 @@ from manual import PAGES, anchors, blocks, check_output, code, links, read, scri
 GENERATED = {"Docs/cli.md", "Docs/configuration.md"}
 # The broker for these pages has the page's first `properties` block, with these changes.
 CONFIGURED = {"Docs/kafka-metrics.md": {}, "Docs/security/acls.md": {"super.users": "User:ANONYMOUS"}, "Docs/security/sasl.md": {}}
+# The pages that may have `console` blocks, and why.
+NOT_RUN_AS_WRITTEN = {
+    "README.md": "builds; Tests/Install runs the commands for the tarball",
+    "Docs/benchmarks.md": "builds and benchmarks",
+    "Docs/client-failover.md": "benchmarks",
+    "Docs/install.md": "installs on the system; Tests/Install does that in a directory",
+    "Docs/internals/controller.md": "searches the source",
+    "Docs/kubernetes.md": "Tests/Kubernetes follows it",
+    "Docs/load-balancers.md": "a health check on another machine",
+    "Docs/migration/README.md": "needs Kafka; Tests/Migration has the steps",
+    "Docs/migration/containers.md": "needs a container engine",
+    "Docs/migration/testcontainers.md": "needs a container engine",
+    "Docs/procedures.md": "starts nodes on three machines",
+    "Docs/security/kerberos.md": "needs the realm's administrator",
+    "Docs/security/tls.md": "test_security_init.py runs it",
+    "Docs/simulation.md": "builds",
+    "Docs/swift-client.md": "test_example.py builds and runs it",
+    "Docs/testbed.md": "needs a container engine",
+}
 
 
 def test_demo():
@@ -49,7 +68,7 @@ def test_commands_of(document, start, tmp_path):
     }
     commands = commands.replace("127.0.0.1:9092", running.address).replace("127.0.0.1:9644", settings["http.listener"])
     done = subprocess.run(
-        ["bash", "-euxo", "pipefail", "-c", commands], cwd=ROOT, env=environment, capture_output=True, text=True, timeout=240
+        ["bash", "-euxo", "pipefail", "-c", commands], cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=240
     )
     assert done.returncode == 0, f"{done.stdout}\n{done.stderr}"
     check_output(document, "sh", done.stdout)
@@ -59,8 +78,11 @@ def test_examples_are_marked_so_that_they_run():
     assert blocks("Docs/usage.md", "sh") and blocks("Docs/operations.md", "sh cluster")
     own_markers = {"Docs/procedures.md": {"```sh procedure"}, "Docs/tutorial.md": {"```sh tutorial"}}
     for page in PAGES:
-        markers = own_markers.get(page, {"```sh", "```sh cluster"})
+        markers = own_markers.get(page, {"```sh", "```sh cluster", "```sh example"})
         assert set(re.findall(r"^ *(```(?:sh|bash).*)", read(page), re.MULTILINE)) <= markers, page
+    assert {page for page in PAGES if blocks(page, "console")} == set(NOT_RUN_AS_WRITTEN)
+    tests = "".join(path.read_text() for path in ROOT.glob("Tests/*/test_*examples.py"))
+    assert not [page for page in PAGES if blocks(page, "sh example") and f'"{page}"' not in tests]
 
 
 @pytest.mark.parametrize("page", PAGES)

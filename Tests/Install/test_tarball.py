@@ -2,12 +2,13 @@
 
 import re
 import shutil
-import socket
 
 import pytest
 
+from examples import skip_if_in_use
 from Harness.apus_process import ROOT
 from installation import PLAIN_ENVIRONMENT, VERSION, check_file_survives_leader_kill, make, run
+from manual import blocks
 from tutorial import follow_tutorial
 
 # Copying the executables delays the fsync calls of other clusters, and the README's cluster has fixed ports.
@@ -68,17 +69,13 @@ def test_the_licenses_are_included(tree):
 
 
 def test_the_commands_of_the_readme(archive, tmp_path):
-    for port in [*range(9092, 9098), *range(9644, 9647), *range(8081, 8084)]:
-        try:
-            socket.create_server(("127.0.0.1", port)).close()
-        except OSError:
-            pytest.skip(f"port {port} of the cluster is in use")
+    skip_if_in_use(*range(9092, 9098), *range(9644, 9647), *range(8081, 8084))
     [script] = re.findall(r"^```console\n(mkdir apus .*?)^```$", (ROOT / "README.md").read_text(), re.DOTALL | re.MULTILINE)
     (tmp_path / archive.name).symlink_to(archive)
     try:
         output = run("bash", "-euo", "pipefail", "-c", script, cwd=tmp_path, env={**PLAIN_ENVIRONMENT, "HOME": str(tmp_path)}).stdout
         assert not list(tmp_path.glob("apus-cluster/*.pid"))
-        example = re.findall(r"^```console\n(.*?)^```$", (ROOT / "Docs/schemas.md").read_text(), re.DOTALL | re.MULTILINE)[0]
+        example = blocks("Docs/schemas.md", "sh example")[0]
         script = f"PATH={tmp_path}/apus/bin:$PATH; apus-local-cluster up; {example}"
         assert '{"id":7}' in run("bash", "-euc", script, cwd=tmp_path, env={**PLAIN_ENVIRONMENT, "HOME": str(tmp_path)}).stdout
     finally:

@@ -214,6 +214,28 @@ def busy_queue(nodes, name, topic_configs, interval):
 
 
 @pytest.mark.skipif("THIRD_RELEASE_BINARY" not in os.environ, reason="THIRD_RELEASE_BINARY is not set")
+def test_no_schema_id_is_used_twice_under_a_controller_that_cannot_note_it(tmp_path):
+    nodes, ids = Cluster(tmp_path, 2, STEADY | {"default.replication.factor": 1}), set()
+    controller, broker = nodes.nodes.values()
+    client, _ = broker.settings["listeners"].split(",")
+    _, internal = controller.settings["listeners"].split(",")
+    for node, role, listener in (controller, "controller", internal), (broker, "broker", client):
+        node.settings |= {"process.roles": role, "listeners": listener, "controller.quorum.voters": nodes.voters.split(",")[0]}
+    controller.binary = os.environ["THIRD_RELEASE_BINARY"]
+    del nodes.nodes[1]
+    with_registry(nodes)
+    controller.spawn()
+    try:
+        for revision in range(2):
+            with nodes:
+                ids.add(serde("AVRO", broker.registry, revision=revision).write("orders", revision)[0][:5])
+                nodes.apus("topic", "delete", "_schemas", "--yes")
+    finally:
+        controller.kill()
+    assert len(ids) == 2
+
+
+@pytest.mark.skipif("THIRD_RELEASE_BINARY" not in os.environ, reason="THIRD_RELEASE_BINARY is not set")
 @pytest.mark.serial
 @pytest.mark.long_except("first")
 @pytest.mark.parametrize("controller", ["first", "last"])

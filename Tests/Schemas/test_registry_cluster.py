@@ -128,6 +128,10 @@ def test_it_reads_another_registrys_records_and_writes_only_after_that_one_stops
         _, joined = other.receive()
         assert joined[:2] == bytes(2)
         assert "Another schema registry is active in group 'schema-registry'" in register(site.registry, "new").text
+        key = json.dumps({"keytype": "SCHEMA", "subject": "gone", "version": 1, "magic": 1})
+        for line in f"{key}\t{json.dumps({'id': 7, 'schema': json.dumps('int'), 'deleted': True})}\n", f"{key}\t\n":
+            subprocess.run(["kcat", "-PZ", "-b", site.bootstrap, "-t", "_schemas", "-K", "\t"], input=line, text=True, check=True)
+        assert get(site.registry, "/subjects?deleted=true") == ["old"], "that registry may delete permanently"
         assert register(site.registry, "old", "Old").json()["id"] == 41
         other.send(header(13, 0) + group + joined[10 : 12 + int.from_bytes(joined[10:12])])
         assert other.receive()[1] == bytes(2)
@@ -263,6 +267,24 @@ def test_another_producer_cannot_overwrite_a_schema(site, is_idempotent):
     assert write("b", first, first | {"deleted": True}, None, {"id": 200_000, "schema": '"long"'}) == [None] * 4
     assert get(site.registry, "/subjects/b/versions/1")["id"] == 200_000
     assert write("c", {"id": 3, "schema": '"B"', "references": [{"name": "B", "subject": "b", "version": 1}]}) == ["INVALID_RECORD"]
+
+
+def test_an_old_backup_deletes_no_newer_schema_and_a_transaction_writes_none(site):
+    def kcat(*options, **more):
+        command = ["kcat", "-b", site.bootstrap, "-t", "_schemas", "-K", "\t", "-X", "batch.num.messages=1", *options]
+        return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False, **more)
+
+    register(site.registry, "a")
+    for query in "", "?permanent=true":
+        requests.delete(f"{site.registry}/subjects/a{query}", timeout=60).raise_for_status()
+    backup = kcat("-C", "-e").stdout
+    assert register(site.registry, "a", "B").json()["id"] == 2
+    assert kcat("-P", "-Z", input=backup).returncode == 1 and "it would permanently delete version 1 of subject 'a'" in site.log_text()
+    key = json.dumps({"keytype": "SCHEMA", "subject": "b", "version": 1, "magic": 1})
+    for number, options, cause in (2, [], "give the ID 2"), (3, ["-X", "transactional.id=t"], "be part of a transaction"):
+        assert kcat("-P", *options, input=f"{key}\t{json.dumps({'id': number, 'schema': json.dumps('int')})}\n").returncode == 1
+        assert f"it would {cause}" in site.log_text()
+    assert [each["id"] for each in get(site.registry, "/schemas?deleted=true")] == [2]
 
 
 def test_of_two_producers_that_race_for_a_version_one_is_rejected(site):

@@ -38,30 +38,4 @@ public enum OverwriteCheck {
     }
     return changes + clashes
   }
-
-  /// The first of these records that no registry would write after `present`, and that loses a schema or changes what one means.
-  /// It needs no whole backup, so a broker can ask it for each batch.
-  public static func firstLoss(by records: [RegistryRecord], in present: RegistryState) -> String? {
-    var state: RegistryState = present
-    for record in records {
-      guard let json = JSONValue(objectIn: record.key), case .schema(let key)? = try? RecordKey(json) else {
-        state.replay(key: record.key, value: record.value)
-        continue
-      }
-      let old: SchemaVersion? = state[key]
-      // Compaction keeps a skipped record, and drops the good one before it.
-      if state.replay(key: record.key, value: record.value) != nil, old != nil { return "replace \(key)" }
-      switch (old, state[key]) {
-      case (let old?, nil) where !old.isDeleted: return "permanently delete \(key), which is not soft-deleted"
-      case (let old?, let new?) where old.id != new.id || old.content.text != new.content.text && !old.content.isReprint(of: new.content):
-        return "replace \(key)"
-      case (nil, let new?):
-        for target in new.content.references.map({ $0.target(from: key.subject) }) where target.subject.context == key.subject.context {
-          if (state[target]?.id ?? 0) - new.id > UsedIDs.gap { return "make \(key) refer to the newer \(target)" }
-        }
-      default: break
-      }
-    }
-    return nil
-  }
 }

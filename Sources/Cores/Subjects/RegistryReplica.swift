@@ -54,6 +54,7 @@ public struct RegistryReplica: Sendable {
   public var log: RegistryLog
   /// Must be older than the last read of the log.
   public var backup: Backup?
+  private var producers: ProducerCheck = ProducerCheck()
 
   public init(_ empty: RegistryMachine) { self.log = RegistryLog(empty) }
 
@@ -133,7 +134,10 @@ public struct RegistryReplica: Sendable {
   private func lastCoveredID(by stored: UsedIDs?) -> Int { stored.map { max($0.id, $0.lastLostID(in: self.usedIDs)) } ?? 0 }
 
   /// For records of another producer. The log must have been read to its end.
-  public func firstLoss(by records: [RegistryRecord]) -> String? { OverwriteCheck.firstLoss(by: records, in: self.log.machine.state) }
+  public mutating func firstLoss(by records: [RegistryRecord], from connectionID: UInt64, isRegistry: Bool) -> String? {
+    let isRegistry: Bool = isRegistry || self.log.machine.mutant.is(.trustsReplayedDeletions)
+    return self.producers.firstLoss(by: records, from: connectionID, isRegistry: isRegistry, in: self.log.machine.state)
+  }
 
   /// For an operator. The note must be older than the last read of the log.
   public func warnings(given stored: UsedIDs?) -> [String] {

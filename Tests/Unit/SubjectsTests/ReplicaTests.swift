@@ -28,6 +28,44 @@ struct ReplicaTests {
     }
   }
 
+  /// Versions of two subjects come and go. A producer then replays a backup, in batches, and goes on after a rejection.
+  @Test(arguments: [nil, RegistryMutant.trustsReplayedDeletions]) func aReplayedBackupLosesNoSchema(_ mutant: RegistryMutant?) throws {
+    var (random, lossCount) = (SeededGenerator(seed: 2), 0)
+    let empty = RegistryReplica(RegistryMachine(mutant: mutant, md5: digest))
+    func versions(_ replica: RegistryReplica) -> Set<String> {
+      let state = replica.log.machine.state
+      return Set(state.subjects { _ in true }.flatMap(state.versions(of:)).map { "\($0.key) \($0.id)" })
+    }
+    func replay(_ backup: [RegistryRecord], after log: [RegistryRecord]) throws -> RegistryReplica {
+      var (replica, log, rest) = (empty, log, backup[...])
+      try self.read(log, into: &replica)
+      while !rest.isEmpty {
+        let batch = Array(rest.prefix(Int.random(in: 1...3, using: &random)))
+        rest = rest.dropFirst(batch.count)
+        if replica.firstLoss(by: batch, from: 1, isRegistry: false) == nil { log += batch }
+        try self.read(log, into: &replica)
+      }
+      return replica
+    }
+    for _ in 0..<40 {
+      var (replica, log) = (empty, [RegistryRecord]())
+      for number in 0..<12 {
+        let path = "/subjects/s\(random.next() % 2)"
+        let requests =
+          Bool.random(using: &random)
+          ? [request("POST \(path)/versions", body(avro(number)))] : [request("DELETE \(path)"), request("DELETE \(path)?permanent=true")]
+        for each in requests {
+          log += replica.log.machine.decide(each) { _ in true }.records
+          try self.read(log, into: &replica)
+        }
+      }
+      #expect(versions(try replay(log, after: [])) == versions(replica), "a restore into an empty topic")
+      let backup = Array(log.prefix(Int.random(in: 0...log.count, using: &random)))
+      if !versions(try replay(backup, after: log)).isSuperset(of: versions(replica)) { lossCount += 1 }
+    }
+    #expect((lossCount == 0) == (mutant == nil))
+  }
+
   /// The topic is replaced by an old backup or loses its last records, and the broker restarts. Storing a note often fails.
   @Test(arguments: [(nil, false), (nil, true), (.forgetsLostIDs, false), (.revealsUnnotedIDs, false)] as [(RegistryMutant?, Bool)])
   func noIDIsUsedTwice(_ mutant: RegistryMutant?, rejectsNote: Bool) throws {

@@ -5,6 +5,7 @@ import KafkaClient
 import Logging
 import Model
 import NIOCore
+import Records
 import Schemas
 import Subjects
 import Synchronization
@@ -142,23 +143,33 @@ package actor BuiltInRegistry {
 
   /// Why another producer may not append this batch to the log, which ends at `end`, or else whether it was compared with the log.
   /// A cluster that never ran this registry allows all.
-  package func review(_ batch: ByteBuffer, after end: Int64) async -> Result<Bool, ApiError> {
+  package func review(_ batch: ByteBuffer, from connectionID: UInt64, after end: Int64) async -> Result<Bool, ApiError> {
     // The append rejects a corrupt batch.
     guard self.follower != nil || self.cluster().usedIDs != nil, let batches = try? SchemaTopic.batches(in: batch) else {
       return .success(false)
     }
+    // The registry applies the records of an aborted transaction, but compaction and most backups drop them.
+    if batch.withUnsafeReadableBytes({ BatchHeader(reading: $0) })?.attributes.isTransactional == true {
+      return self.rejection("be part of a transaction")
+    }
     self.start()
+    let unreadable: ApiError = ApiError(.notEnoughReplicas, "The broker cannot check the batch against \(SchemaTopic.name) now.")
     let deadline: ContinuousClock.Instant = .now + .seconds(3)
     await self.catchUp()
     // A failure that needs an operator must not prevent the restore.
     while self.failure?.isRetriable == true || self.replica.log.offset < end && self.failure?.code == nil {
-      guard .now < deadline else {
-        return .failure(ApiError(.notEnoughReplicas, "The broker cannot read \(SchemaTopic.name) to check the batch."))
-      }
+      guard .now < deadline else { return .failure(unreadable) }
       try? await Task.sleep(for: .milliseconds(10))
       await self.catchUp()
     }
-    guard let loss = self.replica.firstLoss(by: batches.flatMap { $0.records.map { $0.record } }) else { return .success(true) }
+    let records: [RegistryRecord] = batches.flatMap { $0.records.map { $0.record } }
+    guard let loss = self.replica.firstLoss(by: records, from: connectionID, isRegistry: false) else { return .success(true) }
+    guard let isRegistry = try? await self.connect().hasOtherRegistry() else { return .failure(unreadable) }
+    guard isRegistry else { return self.rejection(loss) }
+    return self.replica.firstLoss(by: records, from: connectionID, isRegistry: true).map { self.rejection($0) } ?? .success(true)
+  }
+
+  private func rejection(_ loss: String) -> Result<Bool, ApiError> {
     self.log.warning("schema registry rejects a producer's batch", metadata: ["reason": "it would \(loss)"])
     return .failure(ApiError(.invalidRecord, "The batch would \(loss). Restore schemas with `apus produce`, as Docs/schemas.md describes."))
   }
@@ -181,10 +192,8 @@ package actor BuiltInRegistry {
       self.replica.backup = await self.readBackup()
     }
     // An ID must be chosen with the knowledge that it cannot be noted.
-    if self.cluster().usedIDs == nil, !self.cluster().isAdopted, !self.isNoteRejected, let error = await self.store(.example, isTrial: true),
-      !self.isNoteRejected
-    {
-      return Self.failed(error)
+    if self.cluster().usedIDs == nil, !self.cluster().isAdopted, !self.isNoteRejected {
+      if let error = await self.store(.example, isTrial: true), !self.isNoteRejected { return Self.failed(error) }
     }
     var cause: KafkaError = KafkaError(.timeout, "too many concurrent changes")
     for _ in 0..<1_000 where .now - self.decidingTime < deadline {

@@ -104,6 +104,17 @@ struct SchemaTopic: Sendable {
     if metadata.topics[Self.name]?.partitions.count ?? 1 > 1 {
       return "Topic \(Self.name) must have one partition. Back it up, recreate it and restore it."
     }
+    return try await self.otherRegistry(in: metadata).map {
+      "Another schema registry is active in group '\($0)'. This one is read-only until that one has stopped."
+    }
+  }
+
+  func hasOtherRegistry() async throws(KafkaError) -> Bool {
+    try await self.otherRegistry(in: self.metadata(["__consumer_offsets"])) != nil
+  }
+
+  /// Its election group.
+  private func otherRegistry(in metadata: ClusterMetadata) async throws(KafkaError) -> String? {
     let coordinators: [Int32] = metadata.topics["__consumer_offsets"]?.partitions.map { $0?.leader ?? -1 } ?? []
     if coordinators.contains(-1) { throw KafkaError(.coordinatorNotAvailable, about: "the groups of other registries") }
     for node in Set(coordinators).sorted() {
@@ -111,9 +122,7 @@ struct SchemaTopic: Sendable {
         statesFilter: ["Stable", "PreparingRebalance", "CompletingRebalance"], typesFilter: ["classic"])
       let response: ListGroupsResponse = try await self.cluster.send(request, to: .node(node))
       try Self.check(response.errorCode)
-      if let group = response.groups.first(where: { $0.protocolType == "sr" }) {
-        return "Another schema registry is active in group '\(group.groupId)'. This one is read-only until that one has stopped."
-      }
+      if let group = response.groups.first(where: { $0.protocolType == "sr" }) { return group.groupId }
     }
     return nil
   }

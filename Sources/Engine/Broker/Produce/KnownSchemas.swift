@@ -15,7 +15,8 @@ public final class KnownSchemas: Sendable {
   public typealias Verdict = Result<Bool, ApiError>
   /// Judges a batch for `_schemas`, which ends at `end`. It does so soon, and on a thread that may append.
   public typealias Review =
-    @Sendable (_ clientID: String?, _ batch: ByteBuffer, _ end: Int64, _ done: @escaping @Sendable (Verdict) -> Void) -> Void
+    @Sendable (_ clientID: String?, _ connectionID: UInt64, _ batch: ByteBuffer, _ end: Int64, @escaping @Sendable (Verdict) -> Void)
+    -> Void
 
   /// The client ID of that reader, and of the registry.
   public static let clientID: String = "apus-schema-registry"

@@ -26,7 +26,7 @@ struct SchemaTopicWrite: Sendable {
     _ done: @escaping @Sendable (ProduceRequest, KnownSchemas.Verdict) -> Void
   ) {
     let end: Int64 = LeaderLogWriter(self.partition).logRange.end.offset.rawValue
-    review(context.clientID, self.batch, end) { verdict in
+    review(context.clientID, context.client.connectionID, self.batch, end) { verdict in
       var request: ProduceRequest = request
       if case .failure(let error) = verdict, let header = self.batch.withUnsafeReadableBytes({ BatchHeader(reading: $0) }) {
         LeaderLogWriter(self.partition).noteRejection(of: header, isFinal: error.code == .invalidRecord)

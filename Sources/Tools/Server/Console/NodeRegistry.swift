@@ -63,9 +63,10 @@ struct NodeRegistry: Sendable {
       broker.noteRegistry(problem: problem, warning: lines.joined(separator: "\n"))
     }
     broker.schemas.connect { [self] in self.refresh($0) }
-    broker.schemas.reviewWrites { [registry = self.registry] clientID, batch, end, done in
+    broker.schemas.reviewWrites { [registry = self.registry] clientID, connectionID, batch, end, done in
       Task {
-        let verdict: KnownSchemas.Verdict = clientID == SchemaRestore.clientID ? .success(false) : await registry.review(batch, after: end)
+        let verdict: KnownSchemas.Verdict =
+          clientID == SchemaRestore.clientID ? .success(false) : await registry.review(batch, from: connectionID, after: end)
         DispatchQueue.global().async { done(verdict) }
       }
     }

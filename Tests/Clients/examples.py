@@ -56,7 +56,7 @@ class Examples:
         for name, value in self.names.items():
             commands = commands.replace(name, str(value))
         assert not ELSEWHERE.search(commands), commands
-        log = self.stack.enter_context(tempfile.TemporaryFile("a+"))
+        log = self.stack.enter_context(tempfile.TemporaryFile("a+"))  # noqa: SIM115 - the stack closes it
         shell = subprocess.Popen(
             ["bash", "-euo", "pipefail", "-c", commands], cwd=self.directory, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
             env={name: str(value) for name, value in (self.variables | variables).items()}, start_new_session=True)

@@ -85,7 +85,8 @@ def test_a_new_key_store(tmp_path):
     def write_store(path, identity, password):
         key = serialization.load_pem_private_key(identity.key.read_bytes(), None)
         certificate = x509.load_pem_x509_certificate(identity.certificate.read_bytes())
-        path.write_bytes(pkcs12.serialize_key_and_certificates(b"node", key, certificate, None, serialization.BestAvailableEncryption(password)))
+        encryption = serialization.BestAvailableEncryption(password)
+        path.write_bytes(pkcs12.serialize_key_and_certificates(b"node", key, certificate, None, encryption))
 
     settings = {"ssl.keystore.type": "PKCS12", "ssl.keystore.location": tmp_path / "old.p12", "ssl.keystore.password": "old"}
     cluster = SecureCluster(tmp_path, settings=STEADY | settings | {"config.providers": "file"})

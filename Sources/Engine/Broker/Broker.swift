@@ -267,7 +267,8 @@ public final class Broker: RequestHandler {
 
   /// The committed metadata, or nil until the metadata log is loaded.
   public var securityImage: MetadataImage? { self.shared.metadata.image }
-  public var isMetadataLoaded: Bool { self.securityImage != nil }
+  /// A node that is still starting may lack the newest users, and in a new cluster even the initial ones.
+  public var isMetadataLoaded: Bool { self.securityImage != nil && !self.node.isLoading }
 
   public func scramCredential(user: String, mechanism: ScramMechanism) -> ScramCredential? {
     self.securityImage?.scramCredentials[user, mechanism]

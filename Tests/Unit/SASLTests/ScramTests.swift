@@ -67,6 +67,14 @@ struct ScramTests {
     }
   }
 
+  @Test func aUserThatArrivesDuringTheExchangeMayRetry() throws {
+    let exists = Mutex(false)
+    let server = try self.server { exists.withLock { $0 } }
+    exists.withLock { $0 = true }
+    guard case .failed(let error) = server.finish(self.clientFinal) else { throw SASLError("the proof was for another salt") }
+    #expect(error.isRetriable)
+  }
+
   @Test func aUserDeletedDuringTheExchangeFails() throws {
     let exists = Mutex(true)
     let server = try self.server { exists.withLock { $0 } }

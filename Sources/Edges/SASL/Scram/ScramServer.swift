@@ -53,6 +53,10 @@ struct ScramServer: Sendable {
     let account = self.users.account(self.user, self.parameters.mechanism)
     if let step = self.verify(proof, account.credential, transcript), account.exists { return step }
     guard let node = self.users.nodePassword(for: self.user) else {
+      // With the challenge's salt, no password could have matched.
+      if account.exists, !account.credential.salt.matches(self.parameters.salt) {
+        return .failed(SASLError("the credential of user \(Text.quoted(self.user)) changed during the login", isRetriable: true))
+      }
       if !account.exists, self.tokens?.contains(self.user) == true {
         return .failed(SASLError("\(Text.quoted(self.user)) is a delegation token, but the client did not set tokenauth=true"))
       }

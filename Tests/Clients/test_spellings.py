@@ -68,6 +68,7 @@ def test_errors_name_the_right_spelling(run):
         ("consume t -o end --grep a", "--follow"),
         ("consume t -n 0", "without a limit"),
         ("consume t -X isolation.level=MARKER", "read_committed"),
+        ("consume -G g t -X auto.offset.reset=earliest", "--from-beginning"),
         ("consume t -r", "--schema-registry"),
         ("consume t -f '%T %k'", "%d"),
         ("consume t -f '%v{hex}'", "--json"),
@@ -100,6 +101,15 @@ def test_addresses(broker, run):
     assert "pass --tls" in run(f"topic list -b SASL_SSL://{address}", check=False).stderr
     done = run(f"topic list -b user:MARKER@{address}", check=False)
     assert done.returncode == 64 and "MARKER" not in done.stderr
+
+
+def test_topic_configs(run):
+    run("topic create TOPIC")
+    run("topic alter TOPIC -c retention.ms=2000 -p 2")
+    assert "partitions 2" in (shown := run("topic describe TOPIC").stdout) and "retention.ms=2000" in shown
+    for command in "config absent", "config absent --set retention.ms=1", "alter absent --partitions 2":
+        done = run(f"topic {command} --timeout 1h", check=False)
+        assert done.returncode == 1 and "UNKNOWN_TOPIC_OR_PARTITION" in done.stderr and "absent" in done.stderr
 
 
 def test_help_has_first_steps_and_groups():

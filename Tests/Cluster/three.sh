@@ -37,7 +37,8 @@ up() {
   [ -x "$apus" ] || { echo "${0##*/}: $apus is missing: build it with \`make build\`" >&2; exit 1; }
   mkdir -p "$data"
   for node in 1 2 3; do running $node >/dev/null || start $node; done
-  for _ in $(seq 300); do
+  SECONDS=0
+  while ((SECONDS < 60)); do
     # 1 is a cluster that answers and is not whole yet.
     if "$apus" cluster status --bootstrap "$bootstrap" --timeout 2s >"$data/status" 2>&1; then
       cat "$data/status"
@@ -64,7 +65,7 @@ TEXT
     sleep 0.1
   done
   cat "$data/status" >&2
-  echo "${0##*/}: the cluster is not healthy after 30 s" >&2
+  echo "${0##*/}: the cluster is not healthy after 60 s" >&2
   exit 1
 }
 

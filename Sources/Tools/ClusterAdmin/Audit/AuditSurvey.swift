@@ -67,7 +67,8 @@ package struct AuditSurvey: Sendable {
         for case .string(let gap) in gaps { self.gaps.append("node \(node): \(gap)") }
       } catch {
         if failure?.code != .clusterAuthorizationFailed { failure = error as? KafkaError }
-        self.gaps.append("node \(node) could not be asked: \(error)\(advice)")
+        let isDown: Bool = (error as? KafkaError)?.kind == .connection && advice.isEmpty
+        self.gaps.append("node \(node) could not be asked: \(error)\(isDown ? "; if it is down, start it and ask again" : advice)")
       }
     }
     return failure

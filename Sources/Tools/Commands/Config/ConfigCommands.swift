@@ -105,6 +105,7 @@ struct TopicConfigCommand: AsyncParsableCommand {
 
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
+      try await TopicCommand.requireTopics(self.names, admin)
       let scopes: [ConfigScope] = self.names.map { .resource(.topic($0)) }
       if self.changes.isEmpty { return try await self.list.print(scopes, kind: "topic", admin) }
       try await self.changes.apply(to: scopes[0], json: self.list.json, confirmation: self.confirmation, admin)

@@ -40,6 +40,7 @@ enum ForeignOption {
     "topic create": [
       "--replicas": .alias("--replication-factor"), "--topic-config": .alias("--config"), "--dry": .alias("--validate-only"),
     ],
+    "topic alter": ["-c": .alias("--config"), "-p": .alias("--partitions")],
     "topic list": ["-i --internal": .redundant, "-t --topic": .rejected(advice: "use --pattern REGEX")],
     "topic describe": ["-p --print-partitions": .redundant, "-c -a --print-configs": .rejected(advice: "use `apus topic config TOPIC`")],
     "group describe": ["--offsets": .redundant, "--members --state --verbose": .rejected(advice: "use --json for all details")],

@@ -26,7 +26,10 @@ enum OptionValues {
       if command == "consume", value.hasPrefix("isolation.level=") {
         return try ConsumeSpellings.isolation(String(value.dropFirst("isolation.level=".count)), option: "-X isolation.level")
       }
-      throw ValidationError("-X sets only the brokers. Use --tls, --username and --password-file, or \(ForeignOption.propertiesAdvice).")
+      if command == "consume", value.hasPrefix("auto.offset.reset=") {
+        throw ValidationError("Instead of -X auto.offset.reset, use --from-beginning for earliest, and no option for latest.")
+      }
+      throw ValidationError("-X does not take this property. To log in, use --tls and --username, or \(ForeignOption.propertiesAdvice).")
     case (_, "--acks") where value == "-1": return ["--acks", "all"]
     // In rpk, -1 asks for the cluster's default.
     case ("topic create", "--partitions"), ("topic create", "--replication-factor"): return value == "-1" ? [] : nil

@@ -4,6 +4,7 @@ import CommandSupport
 import ConfigCore
 import JSON
 import KafkaClient
+import Model
 
 /// `apus topic`: creates, lists, describes, alters and deletes topics.
 package struct TopicCommand: AsyncParsableCommand {
@@ -21,6 +22,18 @@ package struct TopicCommand: AsyncParsableCommand {
   /// Runs `body` with an administration client and closes it afterwards.
   package static func withAdmin(_ options: ClientOptions, _ body: (KafkaAdmin) async throws -> Void) async throws {
     try await ClusterCommand.withAdmin(try options.configuration(), body)
+  }
+
+  /// Requests for configs retry an unknown topic until their timeout. This waits only as long as a broker may lag behind a creation.
+  static func requireTopics(_ names: [String], _ admin: KafkaAdmin) async throws {
+    let deadline: ContinuousClock.Instant = .now + .seconds(2)
+    while true {
+      var missing: KafkaError?
+      for case .failure(let error) in try await admin.describeTopics(names) where error.code == .unknownTopicOrPartition { missing = error }
+      guard let missing else { return }
+      if deadline < .now { throw missing }
+      try await Task.sleep(for: .milliseconds(100))
+    }
   }
 }
 
@@ -171,6 +184,7 @@ struct TopicAlter: AsyncParsableCommand {
   func run() async throws {
     try await TopicCommand.withAdmin(self.client) { admin in
       let changes = try self.changes()
+      try await TopicCommand.requireTopics([self.name], admin)
       if !self.validateOnly, !self.dryRun { try await Self.confirm(changes, to: self.name, self.confirmation, admin) }
       try await self.alter(changes, admin)
       if self.dryRun { try await self.preview(changes, admin) }

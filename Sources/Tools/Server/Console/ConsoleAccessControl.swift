@@ -82,7 +82,7 @@ final class ConsoleAccessControl: Sendable {
     } catch {
       audit(error.claimedUser.map { Principal(user: $0) }, error.isTemporary ? .failed : .denied, [AuditEvent.loginFailure(error.reason)])
       if self.failureLog.admits(host: host, reason: "console login") {
-        self.log.warning("console login failed", metadata: ["peer": "\(host)", "reason": "\(error.reason)"])
+        self.log.warning("console login failed", metadata: ["peer": "\(host)", "reason": "\(error.reason)", "via": "\(via)"])
       }
       throw error.refusal
     }

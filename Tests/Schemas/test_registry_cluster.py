@@ -281,10 +281,37 @@ def test_an_old_backup_deletes_no_newer_schema_and_a_transaction_writes_none(sit
     assert register(site.registry, "a", "B").json()["id"] == 2
     assert kcat("-P", "-Z", input=backup).returncode == 1 and "it would permanently delete version 1 of subject 'a'" in site.log_text()
     key = json.dumps({"keytype": "SCHEMA", "subject": "b", "version": 1, "magic": 1})
-    for number, options, cause in (2, [], "give the ID 2"), (3, ["-X", "transactional.id=t"], "be part of a transaction"):
+    in_transaction = ["-X", "transactional.id=t", "-X", "client.id=apus-schema-restore"]
+    for number, options, cause in (2, [], "give the ID 2"), (3, in_transaction, "be part of a transaction"):
         assert kcat("-P", *options, input=f"{key}\t{json.dumps({'id': number, 'schema': json.dumps('int')})}\n").returncode == 1
         assert f"it would {cause}" in site.log_text()
-    assert [each["id"] for each in get(site.registry, "/schemas?deleted=true")] == [2]
+    assert [each["id"] for each in get(site.registry, "/schemas")] == [2]
+
+
+def test_a_restored_reference_to_a_lost_version_never_means_a_newer_one(site):
+    def add(subject, *fields, **more):
+        schema = json.dumps({"type": "record", "name": subject[0].upper(), "fields": [{"name": n, "type": t} for n, t in fields]})
+        requests.post(f"{site.registry}/subjects/{subject}/versions", json={"schema": schema, **more}, timeout=60).raise_for_status()
+
+    def consume(topic, *options):
+        return site.apus("consume", topic, "--from-beginning", "--exit-at-end", *options)
+
+    add("money", ("price", "long"), ("count", "long"))
+    add("o-value", ("m", "M"), references=[{"name": "M", "subject": "money", "version": 1}])
+    site.apus("produce", "o", "--schema-registry", site.registry, input='{"m":{"price":100,"count":2}}')
+    money, order = consume("_schemas", "--json").stdout.splitlines()
+    site.apus("topic", "delete", "_schemas", "--yes")
+    site.end()
+    site.start().apus("topic", "create", "_schemas", "--partitions", 1, "--config", "cleanup.policy=compact")
+    site.apus("produce", "_schemas", "--json", input=order)
+    key = {"keytype": "SCHEMA", "subject": "money", "version": 1, "magic": 1}
+    newer = json.dumps({"key": key, "payload": {"id": 200_000, "schema": '"int"'}})
+    assert "refer to the newer" in site.apus("produce", "_schemas", "--json", input=newer, check=False).stderr
+    add("money", ("count", "long"), ("price", "long"))
+    assert get(site.registry, "/subjects/money/versions") == [2]
+    assert "cannot decode" in consume("o", "--schema-registry", site.registry, "--json").stderr
+    site.apus("produce", "_schemas", "--json", input=money)
+    assert json.loads(consume("o", "--schema-registry", site.registry).stdout) == {"m": {"price": 100, "count": 2}}
 
 
 def test_of_two_producers_that_race_for_a_version_one_is_rejected(site):

@@ -19,6 +19,9 @@ public enum OverwriteCheck {
         clashes.append("give the ID \(number) of \(owner.key) to another schema")
       } else {
         // A schema cannot have meant one that was registered after it.
+        if present[key] == nil, let older = present.referrers[key].first, number - older.id > UsedIDs.gap {
+          clashes.append("make \(older.key) refer to the newer \(key)")
+        }
         for target in result[key]?.content.references.map({ $0.target(from: key.subject) }) ?? [] where !shared.contains(target) {
           if present[target]?.id ?? 0 > number { clashes.append("make \(key) refer to the newer \(target)") }
         }

@@ -169,7 +169,9 @@ extension RegistryMachine {
   private func nextKey(of subject: Subject) throws(RegistryError) -> VersionKey {
     let last: SchemaVersion? =
       self.mutant.is(.reusesDeletedVersions) ? self.state.latest(of: subject) : self.state.versions(of: subject).last
-    let number: Int = (last?.key.number ?? 0) + 1
+    var number: Int = (last?.key.number ?? 0) + 1
+    // A stored schema that refers to a lost version must not come to mean the new one.
+    while !self.state.referrers[VersionKey(subject: subject, number: number)].isEmpty { number += 1 }
     guard number <= Int32.max else { throw RegistryError(.invalidVersion, "The highest version of subject '\(subject)' is in use.") }
     return VersionKey(subject: subject, number: number)
   }

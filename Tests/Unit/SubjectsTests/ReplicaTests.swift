@@ -34,7 +34,7 @@ struct ReplicaTests {
     let empty = RegistryReplica(RegistryMachine(mutant: mutant, md5: digest))
     func versions(_ replica: RegistryReplica) -> Set<String> {
       let state = replica.log.machine.state
-      return Set(state.subjects { _ in true }.flatMap(state.versions(of:)).map { "\($0.key) \($0.id)" })
+      return Set(state.subjects { _ in true }.flatMap(state.versions(of:)).map { "\($0.key) \($0.id) \($0.isDeleted)" })
     }
     func replay(_ backup: [RegistryRecord], after log: [RegistryRecord]) throws -> RegistryReplica {
       var (replica, log, rest) = (empty, log, backup[...])

@@ -143,7 +143,9 @@ package actor BuiltInRegistry {
 
   /// Why another producer may not append this batch to the log, which ends at `end`, or else whether it was compared with the log.
   /// A cluster that never ran this registry allows all.
-  package func review(_ batch: ByteBuffer, from connectionID: UInt64, after end: Int64) async -> Result<Bool, ApiError> {
+  package func review(_ batch: ByteBuffer, from client: (id: String?, connection: UInt64), after end: Int64) async
+    -> Result<Bool, ApiError>
+  {
     // The append rejects a corrupt batch.
     guard self.follower != nil || self.cluster().usedIDs != nil, let batches = try? SchemaTopic.batches(in: batch) else {
       return .success(false)
@@ -152,6 +154,7 @@ package actor BuiltInRegistry {
     if batch.withUnsafeReadableBytes({ BatchHeader(reading: $0) })?.attributes.isTransactional == true {
       return self.rejection("be part of a transaction")
     }
+    if client.id == SchemaRestore.clientID { return .success(false) }
     self.start()
     let unreadable: ApiError = ApiError(.notEnoughReplicas, "The broker cannot check the batch against \(SchemaTopic.name) now.")
     let deadline: ContinuousClock.Instant = .now + .seconds(3)
@@ -163,10 +166,10 @@ package actor BuiltInRegistry {
       await self.catchUp()
     }
     let records: [RegistryRecord] = batches.flatMap { $0.records.map { $0.record } }
-    guard let loss = self.replica.firstLoss(by: records, from: connectionID, isRegistry: false) else { return .success(true) }
+    guard let loss = self.replica.firstLoss(by: records, from: client.connection, isRegistry: false) else { return .success(true) }
     guard let isRegistry = try? await self.connect().hasOtherRegistry() else { return .failure(unreadable) }
     guard isRegistry else { return self.rejection(loss) }
-    return self.replica.firstLoss(by: records, from: connectionID, isRegistry: true).map { self.rejection($0) } ?? .success(true)
+    return self.replica.firstLoss(by: records, from: client.connection, isRegistry: true).map { self.rejection($0) } ?? .success(true)
   }
 
   private func rejection(_ loss: String) -> Result<Bool, ApiError> {

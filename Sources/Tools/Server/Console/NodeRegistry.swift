@@ -65,8 +65,7 @@ struct NodeRegistry: Sendable {
     broker.schemas.connect { [self] in self.refresh($0) }
     broker.schemas.reviewWrites { [registry = self.registry] clientID, connectionID, batch, end, done in
       Task {
-        let verdict: KnownSchemas.Verdict =
-          clientID == SchemaRestore.clientID ? .success(false) : await registry.review(batch, from: connectionID, after: end)
+        let verdict: KnownSchemas.Verdict = await registry.review(batch, from: (clientID, connectionID), after: end)
         DispatchQueue.global().async { done(verdict) }
       }
     }

@@ -70,7 +70,10 @@ REGRESSIONS = [
     (9321006, "--seconds 75 --load varied --faults all --conditions racks,security,silent-host,tiered-storage"),
 ]
 # The same for bugs that are not fixed.
-UNFIXED = []
+UNFIXED = [
+    # A topic is deleted during a shutdown. Its staged snapshot cannot be renamed, so the directory gets no clean shutdown marker.
+    (9322467, "--nodes 3 --seconds 30 --faults all --load varied --conditions log-dirs,silent-host,tiered-storage,tokens"),
+]
 
 
 def sim(options):

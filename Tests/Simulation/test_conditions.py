@@ -15,6 +15,8 @@ REGRESSIONS = [
 ] + [
     # A reassignment waited for a minute after its target had become reachable.
     (9321723, "--nodes 3 --seconds 45 --faults all --load mixed --conditions mistakes,tokens"),
+    # A topic was deleted during a shutdown, which then failed to rename its staged snapshot.
+    (9322467, "--nodes 3 --seconds 30 --faults all --load varied --conditions log-dirs,silent-host,tiered-storage,tokens"),
     # A stopping broker loaded a share partition again, without its locks.
     (9304030, "--seconds 75 --load mixed --nodes 1 --faults all --conditions mistakes,share-groups"),
 ] + [
@@ -70,10 +72,7 @@ REGRESSIONS = [
     (9321006, "--seconds 75 --load varied --faults all --conditions racks,security,silent-host,tiered-storage"),
 ]
 # The same for bugs that are not fixed.
-UNFIXED = [
-    # A topic is deleted during a shutdown. Its staged snapshot cannot be renamed, so the directory gets no clean shutdown marker.
-    (9322467, "--nodes 3 --seconds 30 --faults all --load varied --conditions log-dirs,silent-host,tiered-storage,tokens"),
-]
+UNFIXED = []
 
 
 def sim(options):

@@ -309,7 +309,14 @@ public final class LogDirectory: Sendable {
   private func installStaged() throws(StorageError) {
     let paths = self.staged.withLock { $0 }
     if paths.isEmpty { return }
-    try onDisk { () throws(DiskError) in for path in paths { try SmallFile.install(path, on: self.disk) } }
+    try onDisk { () throws(DiskError) in
+      for path in paths {
+        do throws(DiskError) { try SmallFile.install(path, on: self.disk) } catch {
+          // The log may have been deleted or set aside since it was closed.
+          guard error.kind == .notFound, try self.disk.kind(of: Self.parent(of: path)) == nil else { throw error }
+        }
+      }
+    }
     try self.syncEverything()
     self.staged.withLock { $0 = [] }
   }

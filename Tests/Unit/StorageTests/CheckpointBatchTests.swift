@@ -195,6 +195,16 @@ struct CheckpointBatchTests {
     #expect(logs.node.logs[0].recoveryPoint <= Offset(6))
   }
 
+  @Test func aLogThatIsDeletedDuringAShutdownLeavesItClean() throws {
+    var logs = try WrittenLogs(count: 2)
+    for index in 0..<2 { try logs.node.logs[index].closeCleanly(isShutdown: true) }
+    try logs.node.store.removal(of: logs.node.logs[1].topicPartition, id: .zero, delay: .zero).mark()
+    try logs.node.store.closeCleanly()
+    logs.node.logs.removeLast()
+    try logs.node.losePower()
+    #expect(logs.node.store.wasClosedCleanly && logs.node.logs[0].logEndOffset == Offset(9))
+  }
+
   @Test func aLogWithoutProducersGetsASnapshotWhenItIsClosed() throws {
     var node = try WriteAheadFixture()
     try node.commit()

@@ -77,6 +77,17 @@ import Testing
     #expect(defaults.retention == .milliseconds(8))
   }
 
+  @Test func aLateNoteOfUsedSchemaIDsLowersNothing() throws {
+    var harness = try self.harness()
+    let name = "schema.registry.used.ids"
+    for (sent, stored) in [("a:9", "a:9"), ("a:11", "a:11"), ("a:10", "a:11"), ("b:100012", "b:100012"), ("a:11", "b:100012")] {
+      #expect(try self.alter(&harness, .defaultBroker, Change(name, .set, sent)) == nil)
+      #expect(harness.image.configs(of: .defaultBroker)[name] == stored)
+    }
+    try self.alter(&harness, .defaultBroker, Change(name, .delete, nil))
+    #expect(harness.image.configs(of: .defaultBroker)[name] == nil)
+  }
+
   @Test func brokerConfigs() throws {
     var harness = try self.harness()
     let broker = ConfigResource.broker(NodeID(1))

@@ -154,7 +154,7 @@ private func decideResources<Changes>(
       if counts[resource]! > 1 { throw ApiError(.invalidRequest, "A resource may appear only once in a request.") }
       try validateName(of: resource)
       let current = state.image.configs(of: resource)
-      let proposed = try propose(resource, changes, current)
+      let proposed = keepingUsedSchemaIDs(try propose(resource, changes, current), current)
       try validate(proposed, current, of: resource, state)
       try validateExists(resource, state.image)
       try state.checkKafkaAccepts(proposed, of: resource)
@@ -182,6 +182,16 @@ private func decideResources<Changes>(
     minChanges.records(for: $0, on: $1)
   }
   return Decision(preparedBy: sweep, results, on: state)
+}
+
+/// Brokers send these notes concurrently, so an older one can arrive last. It must not free IDs that a newer one covers.
+private func keepingUsedSchemaIDs(_ proposed: ConfigValues, _ current: ConfigValues) -> ConfigValues {
+  let name: String = Keys.cluster.usedSchemaIDs.name
+  func id(in values: ConfigValues) -> Int? { values[name]?.split(separator: ":").last.flatMap { Int($0) } }
+  guard let old = id(in: current), let new = id(in: proposed), new < old else { return proposed }
+  var kept: ConfigValues = proposed
+  kept[name] = current[name]
+  return kept
 }
 
 /// The partitions whose ELR must change with `min.insync.replicas` (KIP-966): where the ISR is no longer too small, records are committed

@@ -171,6 +171,37 @@ def doctor(cluster):
     return " ".join(cluster.apus("doctor", check=False).stdout.split())
 
 
+def test_schemas_that_are_newer_than_the_backup_survive_a_restart(site):
+    register(site.registry, "a")
+    backup = site.apus("consume", "_schemas", "--from-beginning", "--exit-at-end", "--json", "--no-schema").stdout
+    register(site.registry, "b", "B")
+    site.apus("schema", "config", "--compatibility", "FULL", "--schema-registry", site.registry)
+    site.apus("topic", "delete", "_schemas", "--yes")
+    site.apus("topic", "create", "_schemas", "--partitions", 1, "--config", "cleanup.policy=compact")
+    site.apus("produce", "_schemas", "--json", "--no-schema", input=backup)
+    wait_until(lambda: "saved a copy" in doctor(site), "the copy is reported", 60)
+    site.end()
+    assert register(site.start().registry, "c", "C").json()["id"] == 100_003
+    (copy,) = site.nodes[1].data.glob("lost-schemas-*.json")
+    wait_until(lambda: f"of subject 'b'; a broker saved a copy in {copy}" in doctor(site), "the report outlasts a restart and a schema", 60)
+    site.apus("produce", "_schemas", "--json", "--no-schema", input=copy.read_text())
+    assert names(site.registry) == {1: "A", 2: "B", 100_003: "C"} and get(site.registry, "/config")["compatibilityLevel"] == "FULL"
+    wait_until(lambda: not copy.exists() and " _schemas" not in doctor(site), "the copy and its report end", 60)
+
+
+def test_deleting_the_copy_gives_its_schemas_up(site):
+    register(site.registry, "a")
+    site.apus("topic", "delete", "_schemas", "--yes")
+    wait_until(lambda: "saved a copy" in doctor(site), "the copy is reported", 60)
+    site.end()
+    (copy,) = site.nodes[1].data.glob("lost-schemas-*.json")
+    copy.write_text("damaged")
+    site.start()
+    wait_until(lambda: f"has lost schemas; a broker saved a copy in {copy}" in doctor(site), "a damaged copy is kept", 60)
+    copy.unlink()
+    wait_until(lambda: "saved a copy" not in doctor(site), "the report ends", 60)
+
+
 def test_a_lost_topic_never_restarts_the_ids(site):
     used = [register(site.registry, name, name).json()["id"] for name in "AB"]
     for name in "CD":

@@ -56,6 +56,8 @@ public struct RegistryLog: Sendable {
   public enum Notice: Sendable {
     case lacksFirstRecords(count: Int64)
     case skipped(offset: Int64, reason: String)
+    /// The topic no longer has all that was read. The name is the same for the same contents.
+    case lostRecords(SchemaCopy, name: String)
   }
 
   var machine: RegistryMachine
@@ -73,6 +75,8 @@ public struct RegistryLog: Sendable {
   private var topicID: KafkaUUID?
   private var start: (offset: Int64, checkedAt: Instant) = (0, .origin)
   private var mustReload: Bool = false
+  /// `machine` has records that the topic lacks.
+  private var isAhead: Bool = false
   private var skippedCount: Int = 0
   /// By key, until a later record has that key.
   private var skipped: [[UInt8]: (offset: Int64, reason: String)] = [:]
@@ -86,6 +90,9 @@ public struct RegistryLog: Sendable {
 
   /// What lookups can rely on. Nil while only a part of the topic has been read.
   public var knownState: RegistryState? { self.former?.state ?? (self.readAt == nil ? nil : self.machine.state) }
+
+  /// What the topic has. Nil unless it was read whole after its last loss.
+  public var storedState: RegistryState? { self.readAt == nil || self.isAhead ? nil : self.machine.state }
 
   var warnings: [String] {
     let state: RegistryState = self.machine.state
@@ -108,6 +115,7 @@ public struct RegistryLog: Sendable {
     case .head(nil): return .exists
     case .exists(true): throw .staleMetadata
     case .exists(false):
+      self.noteLoss(&notices)
       if self.versionCount > 0 { throw .deleted }
       (self.head, self.readAt) = (nil, now)
       return nil
@@ -118,11 +126,15 @@ public struct RegistryLog: Sendable {
       return try self.read(upTo: head, now: now)
     case .start(let head, let start):
       let isReplaced: Bool = head.id != self.topicID || start > self.start.offset
-      if isReplaced { self.former = self.former ?? self.machine }
+      if isReplaced {
+        self.noteLoss(&notices)
+        self.former = self.former ?? self.machine
+      }
       if isReplaced || self.mustReload { self.reload(head.id, from: start, &notices) }
       self.start.checkedAt = now
       return try self.read(upTo: head, now: now)
     case .batches(_, nil):
+      self.noteLoss(&notices)
       self.mustReload = true
       throw .noProgress
     case .batches(let head, let batches?):
@@ -145,12 +157,18 @@ public struct RegistryLog: Sendable {
       if self.versionCount < known.versionCount { throw .lostSchemas }
       self.machine.reserveIDs(through: known.highestID)
     }
-    (self.former, self.readAt) = (nil, now)
+    (self.former, self.readAt, self.isAhead) = (nil, now, false)
     return nil
   }
 
+  private mutating func noteLoss(_ notices: inout [Notice]) {
+    guard !self.isAhead, self.versionCount > 0, !self.empty.mutant.is(.savesNoLostSchemas) else { return }
+    self.isAhead = true
+    notices.append(.lostRecords(SchemaCopy(self.machine.state), name: "\(self.topicID ?? .zero)-\(self.lastEpoch)-\(self.offset)"))
+  }
+
   private mutating func reload(_ topicID: KafkaUUID, from start: Int64, _ notices: inout [Notice]) {
-    (self.highestSeenID, self.skipped) = (max(self.highestSeenID, self.machine.state.highestID), [:])
+    (self.highestSeenID, self.skipped, self.isAhead) = (max(self.highestSeenID, self.machine.state.highestID), [:], false)
     (self.machine, self.head, self.readAt, self.attempt, self.mustReload) = (self.empty, nil, nil, nil, false)
     (self.topicID, self.offset, self.lastEpoch, self.start.offset) = (topicID, start, -1, start)
     guard start > 0 else { return }

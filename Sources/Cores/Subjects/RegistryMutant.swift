@@ -12,6 +12,8 @@ public enum RegistryMutant: String, Hashable, Sendable, CaseIterable {
   case forgetsLostIDs
   /// A client learns an ID that `UsedIDs` does not cover.
   case revealsUnnotedIDs
+  /// A broker keeps the schemas that the topic has lost only in its memory.
+  case savesNoLostSchemas
   /// Any producer may permanently delete a version that it has soft-deleted.
   case trustsReplayedDeletions
   /// Protobuf schemas with the same text share an ID, although they number their messages differently.

@@ -172,5 +172,5 @@ extension RegistryState {
     return RegistryDecision(old, records: (inner + [scope]).flatMap { self.tombstones(for: .mode($0)) })
   }
 
-  private static func naming(_ scope: Subject) -> JSONMembers { scope == .defaultContext ? [] : [("subject", .string(scope.description))] }
+  static func naming(_ scope: Subject) -> JSONMembers { scope == .defaultContext ? [] : [("subject", .string(scope.description))] }
 }

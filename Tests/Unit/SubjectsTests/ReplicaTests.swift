@@ -66,6 +66,49 @@ struct ReplicaTests {
     #expect((lossCount == 0) == (mutant == nil))
   }
 
+  /// The topic is deleted, replaced by an old backup or truncated, and then the broker restarts.
+  @Test(arguments: [nil, RegistryMutant.savesNoLostSchemas]) func whatABrokerHasReadCanBeRestored(_ mutant: RegistryMutant?) throws {
+    var (random, lossCount) = (SeededGenerator(seed: 3), 0)
+    let empty = RegistryReplica(RegistryMachine(mutant: mutant, md5: digest))
+    func summary(_ state: RegistryState) -> [String] {
+      state.subjects { _ in true }.flatMap(state.versions(of:)).map { "\($0.key) \($0.id) \($0.guid) \($0.isDeleted)" }
+        + state.configs.map { "\($0.key) \($0.value.text)" }.sorted()
+    }
+    for round in 0..<30 {
+      var (replica, log) = (empty, [RegistryRecord]())
+      for number in 0..<8 {
+        var requests = [request("POST /subjects/s\(number)/versions", body(avro(Int(random.next() % 5))))]
+        if number == 3 { requests.append(request("DELETE /subjects/s1")) }
+        if number == 5 { requests.append(request("PUT /config/s2", #"{"compatibility":"FULL"}"#)) }
+        for each in requests {
+          log += replica.log.machine.decide(each) { _ in true }.records
+          try self.read(log, into: &replica)
+        }
+      }
+      let (known, backup) = (replica.log.machine.state, Array(log.prefix(Int.random(in: 0..<log.count, using: &random))))
+      let head = RegistryLog.Head(id: .random(using: &random), leader: 1, epoch: 0, end: Int64(backup.count))
+      let reply: RegistryLog.Reply = [.exists(false), .start(head, 0), .batches(head, nil)][round % 3]
+      var notices: [RegistryLog.Notice] = []
+      for _ in 0..<2 { _ = try? replica.log.handle(reply, now: .origin, notices: &notices) }
+      replica = empty
+      try self.read(backup, into: &replica)
+      var state = replica.log.machine.state
+      for case .lostRecords(let saved, _) in notices {
+        let copy = try #require(SchemaCopy(lines: saved.lines, md5: digest))
+        #expect(notices.count == 1 && copy.missingVersions(in: state).count == known.versionCount - state.versionCount)
+        let records = try copy.lines.split(separator: 10).map { line in
+          let json = try #require(JSONValue(objectIn: Array(line)))
+          return RegistryRecord(key: Array((json["key"]?.asString ?? "").utf8), value: json["payload"]?.asString.map { Array($0.utf8) })
+        }
+        #expect(OverwriteCheck.conflicts(of: records, with: state) == [])
+        for record in records { state.replay(key: record.key, value: record.value) }
+        #expect(copy.missingVersions(in: state) == [])
+      }
+      if summary(state) != summary(known) { lossCount += 1 }
+    }
+    #expect((lossCount == 0) == (mutant == nil))
+  }
+
   /// The topic is replaced by an old backup or loses its last records, and the broker restarts. Storing a note often fails.
   @Test(arguments: [(nil, false), (nil, true), (.forgetsLostIDs, false), (.revealsUnnotedIDs, false)] as [(RegistryMutant?, Bool)])
   func noIDIsUsedTwice(_ mutant: RegistryMutant?, rejectsNote: Bool) throws {

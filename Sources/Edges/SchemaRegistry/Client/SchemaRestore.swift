@@ -1,5 +1,4 @@
 import Base
-import Crypto
 import KafkaClient
 import Subjects
 
@@ -17,7 +16,7 @@ package enum SchemaRestore {
   }
 
   private static func read(_ topic: SchemaTopic) async throws(KafkaError) -> RegistryState {
-    let empty: RegistryMachine = RegistryMachine(md5: { Array(Insecure.MD5.hash(data: $0)) })
+    let empty: RegistryMachine = RegistryMachine(md5: BuiltInRegistry.md5)
     var (log, next, notices): (RegistryLog, RegistryLog.Query?, [RegistryLog.Notice]) = (RegistryReplica(empty).log, .head, [])
     while let query = next {
       let reply: RegistryLog.Reply = try await topic.ask(query)

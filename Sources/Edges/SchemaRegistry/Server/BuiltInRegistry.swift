@@ -20,6 +20,8 @@ package actor BuiltInRegistry {
 
   package typealias Authorizer = @Sendable (RegistryPermission) -> Bool
 
+  package static let md5: @Sendable ([UInt8]) -> [UInt8] = { Array(Insecure.MD5.hash(data: $0)) }
+
   package nonisolated let measures: Mutex<Measures> = Mutex(Measures())
   private let executor: RegistryExecutor = RegistryExecutor()
   private let readCluster: @Sendable () -> RegistryReplica.Cluster
@@ -32,6 +34,7 @@ package actor BuiltInRegistry {
   private let log: Logger
   private var topic: SchemaTopic?
   private let worker: SchemaWorker
+  private let copies: any SchemaCopyStore
   private var replica: RegistryReplica
   private let memo: WorkerMemo
   private var nextNote: ContinuousClock.Instant = .now
@@ -50,16 +53,16 @@ package actor BuiltInRegistry {
 
   /// - Parameter report: gets why the log cannot be read, or nothing, and what is amiss in it.
   package init(
-    identity: (clusterID: String, version: String), worker: SchemaWorker, log: Logger,
+    identity: (clusterID: String, version: String), worker: SchemaWorker, copies: any SchemaCopyStore, log: Logger,
     cluster: @escaping @Sendable () -> RegistryReplica.Cluster, client: @escaping @Sendable () -> ClientConfiguration?,
     readBackup: @escaping @Sendable () async -> RegistryReplica.Backup?, report: @escaping @Sendable (String, [String]) -> Void
   ) {
     (self.log, self.readCluster, self.client, self.readBackup) = (log, cluster, client, readBackup)
     let memo: WorkerMemo = WorkerMemo { request throws(SchemaError) in try worker.respond(to: request) }
     var machine: RegistryMachine = RegistryMachine(
-      service: { request throws(SchemaError) in try memo.respond(to: request) }, md5: { Array(Insecure.MD5.hash(data: $0)) })
+      service: { request throws(SchemaError) in try memo.respond(to: request) }, md5: Self.md5)
     machine.identity = identity
-    self.memo = memo
+    (self.memo, self.copies) = (memo, copies)
     (self.worker, self.replica, self.report) = (worker, RegistryReplica(machine), report)
   }
 
@@ -79,7 +82,8 @@ package actor BuiltInRegistry {
         let note: UsedIDs? = self.cluster().usedIDs
         await self.catchUp()
         let problem: String? = self.failure?.description ?? self.replica.reasonToWait(given: note)
-        self.report(self.topic == nil ? "" : problem ?? "", self.replica.warnings(given: problem == nil ? note : nil))
+        let saved: [String] = self.copies.review(against: self.replica.log.storedState)
+        self.report(self.topic == nil ? "" : problem ?? "", saved + self.replica.warnings(given: problem == nil ? note : nil))
         await self.renewNote()
       }
       await self.topic.take()?.admin.close()
@@ -307,24 +311,25 @@ package actor BuiltInRegistry {
     while let query = next {
       let reply: RegistryLog.Reply = try await topic.ask(query)
       var notices: [RegistryLog.Notice] = []
-      defer { for notice in notices { self.warn(notice) } }
+      defer { for notice in notices { self.handle(notice) } }
       do { next = try self.replica.log.handle(reply, now: .origin + (.now - self.origin), notices: &notices) } catch {
         throw Self.error(error)
       }
     }
   }
 
-  private func warn(_ notice: RegistryLog.Notice) {
+  private func handle(_ notice: RegistryLog.Notice) {
     switch notice {
     case .lacksFirstRecords(let count): self.log.warning("schema registry's topic lacks its first records", metadata: ["count": "\(count)"])
     case .skipped(let offset, let reason):
       self.log.warning("schema registry skips a record", metadata: ["offset": "\(offset)", "reason": "\(reason)"])
+    case .lostRecords(let copy, let name): self.copies.save(copy, as: name)
     }
   }
 
   static func error(_ problem: RegistryLog.Problem) -> KafkaError {
     let topic: String = "topic \(SchemaTopic.name)"
-    let remedy: String = "This broker serves the schemas until it restarts. To restore them, see the manual's page on schemas"
+    let remedy: String = "This broker serves the schemas until it restarts. `apus doctor` names a copy to restore"
     return switch problem {
     case .staleMetadata: KafkaError(.unknownTopicOrPartition, about: topic)
     case .noProgress: KafkaError(.offsetNotAvailable, about: topic)

@@ -6,6 +6,7 @@ import BuildInfo
 import ConfigCore
 import Console
 import Dispatch
+import Environment
 import JSON
 import KafkaClient
 import Logging
@@ -35,7 +36,8 @@ struct NodeRegistry: Sendable {
     self.authorizer = broker.config.security.authorizer.map {
       Authorizer(superUsers: $0.superUsers, allowsEveryoneIfNoAclFound: $0.allowsEveryoneIfNoAclFound)
     }
-    self.registry = BuiltInRegistry(identity: (broker.clusterID, BuildInfo.version), worker: self.worker, log: log) {
+    let copies: SchemaCopyFiles = SchemaCopyFiles(disk: broker.environment.disk, directories: broker.config.logDirectories, log: log)
+    self.registry = BuiltInRegistry(identity: (broker.clusterID, BuildInfo.version), worker: self.worker, copies: copies, log: log) {
       var cluster: RegistryReplica.Cluster = .init()
       guard let image = broker.securityImage else { return cluster }
       (cluster.brokerCount, cluster.isAdopted) = (image.brokers.count, image.isAdopted)

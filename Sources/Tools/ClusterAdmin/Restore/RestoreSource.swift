@@ -67,6 +67,16 @@ package struct RestoreSource: Sendable {
 
   /// In the order of `keys`.
   func manifests(of keys: [TopicIDPartition]) async -> [Manifest] {
+    var results: [Manifest] = await self.check(keys)
+    let missing: [Int] = results.indices.filter { if case .failure(let fault) = results[$0] { fault.kind == .missing } else { false } }
+    if missing.isEmpty { return results }
+    // A source that still runs writes a partition's first manifest just after its first object.
+    try? await Task.sleep(for: .seconds(2))
+    for (place, result) in zip(missing, await self.check(missing.map { keys[$0] })) { results[place] = result }
+    return results
+  }
+
+  private func check(_ keys: [TopicIDPartition]) async -> [Manifest] {
     await withTaskGroup(of: (Int, Manifest).self) { group in
       var results = [Manifest](repeating: .success(CheckedManifest()), count: keys.count)
       for (place, key) in keys.enumerated() {

@@ -214,6 +214,7 @@ def test_failed_authentication_names_the_cause(node, tmp_path):
     status = ["cluster", "status", "--probe-timeout", "30s", "--bootstrap", node.bootstrap]
     assert "uses TLS" in run(*status, code=77).stderr
     assert "requires a SASL login" in run(*status, "--tls-ca", node.authority.certificate, code=77).stderr
+    assert "pass --username or" in run("topic", "list", *status[4:], "--tls-ca", node.authority.certificate, code=1).stderr
     assert "TLS handshake" in run(*status, "--tls-ca", Authority(tmp_path, "other").certificate, code=77).stderr
 
 

@@ -26,7 +26,10 @@ extension AsyncParsableCommand {
   /// Like `exit(withError:)`, but control characters in the message are escaped.
   package static func exit(escaping error: any Error) -> Never {
     // These errors quote names from the cluster. The parser's own include help texts of several lines.
-    if error is KafkaError || error is CommandFailure { self.exit(withError: CommandFailure(TerminalText.escaped("\(error)"))) }
+    if error is KafkaError || error is CommandFailure {
+      let hint: String = "\(error)".contains("no credentials are configured") ? "; pass --username or --command-config" : ""
+      self.exit(withError: CommandFailure(TerminalText.escaped("\(error)\(hint)")))
+    }
     let code: ExitCode = self.exitCode(for: error)
     if code.isSuccess || error is ExitCode { self.exit(withError: error) }
     for line in self.fullMessage(for: error).split(separator: "\n", omittingEmptySubsequences: false) { StandardError.line(String(line)) }
@@ -38,7 +41,7 @@ extension AsyncParsableCommand {
     var (commands, path) = (self.configuration.subcommands, "apus")
     for word in arguments {
       if word.hasPrefix("-") || word == "help" || commands.isEmpty { return nil }
-      let names = commands.map { $0.configuration.commandName ?? "" }
+      let names = commands.filter { $0.configuration.shouldDisplay }.map { $0.configuration.commandName ?? "" }
       guard let place = commands.firstIndex(where: { $0.isNamed(word) }) else {
         let nearest = nearestMatch(to: word, among: names).map { "; did you mean \($0)?" } ?? ""
         return "'\(path)' has no command '\(word)'; available commands: \(names.joined(separator: ", "))\(nearest)"

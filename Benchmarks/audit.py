@@ -3,23 +3,17 @@
 Two brokers with otherwise default settings take turns, under the load of `validation`. Each turn has a new connection, and so a line.
 """
 
-import argparse
 import tempfile
-from pathlib import Path
 
 from Benchmarks import conditions
-from Benchmarks.validation import throughput
+from Benchmarks.validation import parse_options, throughput
 from Harness.cluster import Cluster
 
 AUDITED = {"audit.log.enable": "true", "audit.log.topic.access.enable": "true"}
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rounds", type=int, default=100, help="turns of 0.1 s for each broker and load")
-    parser.add_argument("--directory", help="where the brokers keep their data, instead of .build")
-    parser.add_argument("--output", type=Path, default=conditions.RESULTS / "audit.md", help="the report")
-    options = parser.parse_args()
+    options = parse_options(__doc__, "audit.md")
     root = conditions.data_root(options.directory, needs_disk=True)
     with (
         tempfile.TemporaryDirectory(dir=root) as directory,

@@ -86,12 +86,16 @@ def latency(cluster: Any) -> list[str]:
     return lines
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
+def parse_options(description: str | None, report: str) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=description)
     parser.add_argument("--rounds", type=int, default=100, help="turns of 0.1 s for each broker and load")
     parser.add_argument("--directory", help="where the brokers keep their data, instead of .build")
-    parser.add_argument("--output", type=Path, default=conditions.RESULTS / "validation.md", help="the report")
-    options = parser.parse_args()
+    parser.add_argument("--output", type=Path, default=conditions.RESULTS / report, help="the report")
+    return parser.parse_args()
+
+
+def main() -> None:
+    options = parse_options(__doc__, "validation.md")
     root = conditions.data_root(options.directory, needs_disk=True)
     with (
         tempfile.TemporaryDirectory(dir=root) as directory,

@@ -2,12 +2,13 @@
 
 import re
 import shutil
+import sys
 
 import pytest
 
 from examples import skip_if_in_use
 from Harness.apus_process import ROOT
-from installation import PLAIN_ENVIRONMENT, VERSION, check_file_survives_leader_kill, make, run
+from installation import PLAIN_ENVIRONMENT, VERSION, build_environment, check_file_survives_leader_kill, make, run
 from manual import blocks
 from tutorial import follow_tutorial
 
@@ -42,6 +43,14 @@ def test_a_file_survives_the_leader(tree, tmp_path):
 
 def test_the_tutorial(tree, tmp_path):
     follow_tutorial(tree / "bin/apus", tmp_path)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1_800)
+def test_the_examples_of_the_manual(tree, tmp_path):
+    tests = ["Tests/Demo/test_readme.py::test_commands_of", *ROOT.glob("Tests/*/test_*examples.py")]
+    command = [sys.executable, "-m", "pytest", "-c", "Tests/pytest.ini", f"--basetemp={tmp_path}/examples", *tests]
+    print(run(*command, cwd=ROOT, env=build_environment() | {"BROKER_BINARY": str(tree / "bin/apus")}, timeout=1_800).stdout)
 
 
 def test_stopping_in_another_directory_says_that_nothing_was_stopped(tree, tmp_path):

@@ -117,8 +117,8 @@ def test_every_node_sees_a_write_at_once_and_the_last_one_still_serves_it(tmp_pa
 def test_it_reads_another_registrys_records_and_writes_only_after_that_one_stops(site):
     site.apus("topic", "create", "_schemas", "--partitions", 1)
     value = {"subject": "old", "version": 3, "id": 41, "schema": '{"type":"fixed","name":"Old","size":1}', "deleted": False}
-    records = [{"key": "garbage"}, {"key": {"keytype": "SCHEMA", "subject": "old", "version": 3, "magic": 1}, "payload": value}]
-    site.apus("produce", "_schemas", "--json", input="\n".join(map(json.dumps, records)))
+    lines = f"garbage\t\n{json.dumps({'keytype': 'SCHEMA', 'subject': 'old', 'version': 3, 'magic': 1})}\t{json.dumps(value)}\n"
+    subprocess.run(["kcat", "-PZ", "-b", site.bootstrap, "-t", "_schemas", "-K", "\t"], input=lines, text=True, check=True)
     assert "cleanup.policy=compact" in register(site.registry, "new").text
     site.apus("topic", "alter", "_schemas", "--config", "cleanup.policy=compact")
     site.apus("consume", "_schemas", "--group", "creates-the-coordinator", "--from-beginning", "--count", 1)
@@ -183,10 +183,40 @@ def test_schemas_that_are_newer_than_the_backup_survive_a_restart(site):
     site.end()
     assert register(site.start().registry, "c", "C").json()["id"] == 100_003
     (copy,) = site.nodes[1].data.glob("lost-schemas-*.json")
-    wait_until(lambda: f"of subject 'b'; a broker saved a copy in {copy}" in doctor(site), "the report outlasts a restart and a schema", 60)
+    wait_until(lambda: f"subject 'b' and others; a broker saved a copy in {copy}" in doctor(site), "the report outlasts both", 60)
     site.apus("produce", "_schemas", "--json", "--no-schema", input=copy.read_text())
     assert names(site.registry) == {1: "A", 2: "B", 100_003: "C"} and get(site.registry, "/config")["compatibilityLevel"] == "FULL"
     wait_until(lambda: not copy.exists() and " _schemas" not in doctor(site), "the copy and its report end", 60)
+
+
+def test_a_new_cluster_uses_no_id_that_the_source_of_its_backup_may_have_used(site, tmp_path):
+    register(site.registry, "a")
+    backup = site.apus("consume", "_schemas", "--from-beginning", "--exit-at-end", "--json", "--no-schema").stdout
+    with with_registry(Cluster(tmp_path / "new", 1, STEADY)) as new:
+        new.apus("topic", "create", "_schemas", "--partitions", 1, "--config", "cleanup.policy=compact")
+        for is_first in True, False:
+            assert ("skips at least" in new.apus("produce", "_schemas", "--json", "--no-schema", input=backup).stderr) == is_first
+        assert register(new.registry, "b", "B").json()["id"] > 100_001 and names(new.registry)[1] == "A"
+
+
+def test_the_copy_keeps_newer_deletions_and_settings(site):
+    for name in "AB":
+        register(site.registry, name, name)
+    backup = site.apus("consume", "_schemas", "--from-beginning", "--exit-at-end", "--json", "--no-schema").stdout
+    register(site.registry, "C", "C")
+    for path in "B", "C", "C?permanent=true":
+        requests.delete(f"{site.registry}/subjects/{path}", timeout=60).raise_for_status()
+    site.apus("schema", "config", "A", "--mode", "READONLY", "--schema-registry", site.registry)
+    site.apus("topic", "delete", "_schemas", "--yes")
+    site.apus("topic", "create", "_schemas", "--partitions", 1, "--config", "cleanup.policy=compact")
+    site.apus("produce", "_schemas", "--json", "--no-schema", input=backup)
+    wait_until(lambda: "lacks the deletion of version 1 of subject 'B' and others" in doctor(site), "they are reported", 60)
+    (copy,) = site.nodes[1].data.glob("lost-schemas-*.json")
+    site.apus("produce", "_schemas", "--json", "--no-schema", input=copy.read_text())
+    site.end()
+    assert get(site.start().registry, "/subjects") == ["A"] and get(site.registry, "/mode/A")["mode"] == "READONLY"
+    wait_until(lambda: not copy.exists(), "the copy is removed", 60)
+    assert " _schemas" not in doctor(site), "a permanent deletion is no loss"
 
 
 def test_deleting_the_copy_gives_its_schemas_up(site):

@@ -54,7 +54,9 @@ extension RegistryMachine {
     var seen: Set<Int> = []
     for version in versions.reversed() {
       let isLastUse: Bool = seen.insert(version.id).inserted && self.state.byID[version.schemaID].allSatisfy { keys.contains($0.key) }
-      if isLastUse, !self.mutant.is(.forgetsRetiredIDs) { records.append(Self.record(retiring: version)) }
+      if isLastUse, !self.mutant.is(.forgetsRetiredIDs) {
+        records.append(Self.record(retiring: version.schemaID, fingerprint: version.fingerprint))
+      }
       records += self.state.tombstones(for: .schema(version.key))
     }
     if let subject = versions.first?.key.subject, versions.count == self.state.versions(of: subject).count, !subject.name.isEmpty {
@@ -66,11 +68,10 @@ extension RegistryMachine {
   }
 
   /// See `RegistryState`.
-  private static func record(retiring version: SchemaVersion) -> RegistryRecord {
-    let subject: Subject = Subject("\(Subject.retiredPrefix)\(version.id)", in: version.key.subject.context)
+  static func record(retiring id: SchemaID, fingerprint: String) -> RegistryRecord {
+    let subject: Subject = Subject("\(Subject.retiredPrefix)\(id.number)", in: id.context)
     return RecordKey.deleteSubject(subject).record([
-      ("subject", .string(subject.description)), ("version", 1), ("retiredId", .int(version.id)),
-      ("fingerprint", .string(version.fingerprint)),
+      ("subject", .string(subject.description)), ("version", 1), ("retiredId", .int(id.number)), ("fingerprint", .string(fingerprint)),
     ])
   }
 }

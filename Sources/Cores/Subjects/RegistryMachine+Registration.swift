@@ -139,8 +139,7 @@ extension RegistryMachine {
   private var lastSkippedID: Int {
     guard let takeover = self.takeover, !self.state.takeovers.contains(takeover) else { return self.state.highestID }
     if self.mutant.is(.reusesSchemaIDs) { return self.state.highestID }
-    let gap: Int = 100_000 + takeover.utf8.reduce(0) { ($0 * 257 + Int($1)) % 999_983 }
-    return self.state.highestID + max(0, min(gap, (Int(Int32.max) - self.state.highestID) / 2))
+    return IDGap.end(of: takeover, after: self.state.highestID)
   }
 
   private func importedVersion(_ submission: inout Submission, id: Int, _ allows: Authorizer) throws(RegistryError)
@@ -195,10 +194,7 @@ extension RegistryMachine {
     let deleted: [SchemaVersion] = self.state.versions(of: subject).filter { $0.isDeleted && $0.id == version.id }
     if !deleted.isEmpty { records += self.state.tombstones(hiddenBy: deleted) }
     if let takeover = self.takeover, !self.state.takeovers.contains(takeover), version.id > self.lastSkippedID {
-      // Other registries take it for the deletion of a subject that does not exist.
-      let name: String = "__takeover-\(takeover)"
-      let members: JSONMembers = [("subject", .string(name)), ("version", .int(1)), ("takeover", .string(takeover))]
-      records.append(RecordKey.deleteSubject(Subject(name)).record(members + [("highestId", .int(self.lastSkippedID))]))
+      records.append(IDGap.record(takeover, through: self.lastSkippedID))
     }
     records.append(version.record)
     // A schema that is deleted and registered over and over leaves only one version.

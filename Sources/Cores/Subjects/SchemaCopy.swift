@@ -27,18 +27,37 @@ public struct SchemaCopy: Sendable {
     for (scope, mode) in self.state.modes.sorted(by: { $0.key < $1.key }) {
       records.append(RecordKey.mode(scope).record(RegistryState.naming(scope) + [("mode", .string(mode.rawValue))]))
     }
+    for (id, fingerprint) in self.state.retired.sorted(by: { $0.key.number < $1.key.number }) {
+      records.append(RegistryMachine.record(retiring: id, fingerprint: fingerprint))
+    }
+    records.append(IDGap.record("copy-\(self.state.highestID)", through: self.state.highestID))
     func text(_ bytes: [UInt8]?) -> JSONValue { .string(String(decoding: bytes ?? [], as: UTF8.self)) }
     return records.flatMap { JSONValue.object([("key", text($0.key)), ("payload", text($0.value))]).bytes + [UInt8(ascii: "\n")] }
   }
 
-  /// The names of the versions that `present` lacks. A late restore may have put them under other subjects.
-  public func missingVersions(in present: RegistryState) -> [String] {
-    self.versions.filter { version in
-      let same: [VersionKey] = present.byID[version.schemaID].map { $0.key }.filter { key in
-        present[key].map { $0.content.text.hasSameBytes(as: version.content.text) || $0.content.isReprint(of: version.content) } == true
+  public var versionCount: Int { self.state.versionCount }
+
+  /// The versions, soft deletions and settings that `present` lacks. A late restore may have put the versions under other subjects.
+  public func missingParts(in present: RegistryState) -> [String] {
+    var (versions, changes, kept): ([String], [String], Set<Subject>) = ([], [], [])
+    for version in self.versions {
+      let same: [SchemaVersion] = present.byID[version.schemaID].compactMap { present[$0.key] }.filter {
+        $0.content.text.hasSameBytes(as: version.content.text) || $0.content.isReprint(of: version.content)
       }
-      return !same.contains(version.key) && same.count < self.state.byID[version.schemaID].count
-    }.map { $0.key.description }
+      if let found = same.first(where: { $0.key == version.key }) {
+        kept.insert(version.key.subject)
+        if version.isDeleted, !found.isDeleted { changes.append("the deletion of \(version.key)") }
+      } else if same.count < self.state.byID[version.schemaID].count {
+        versions.append(version.key.description)
+      }
+    }
+    let scopes: [Subject] =
+      self.state.configs.filter { present.configs[$0.key] != $0.value }.map { $0.key }
+      + self.state.modes.filter { present.modes[$0.key] != $0.value }.map { $0.key }
+    for scope in Set(scopes).sorted() where kept.contains(scope) || self.state.versions(of: scope).isEmpty {
+      changes.append(scope == .defaultContext ? "the global settings" : "the settings of '\(scope)'")
+    }
+    return versions + changes
   }
 
   /// In the order of their IDs, so that a schema follows those that it refers to.

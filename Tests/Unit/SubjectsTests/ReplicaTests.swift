@@ -78,8 +78,8 @@ struct ReplicaTests {
       var (replica, log) = (empty, [RegistryRecord]())
       for number in 0..<8 {
         var requests = [request("POST /subjects/s\(number)/versions", body(avro(Int(random.next() % 5))))]
-        if number == 3 { requests.append(request("DELETE /subjects/s1")) }
-        if number == 5 { requests.append(request("PUT /config/s2", #"{"compatibility":"FULL"}"#)) }
+        if number == 7 { requests.append(request("DELETE /subjects/s1")) }
+        if number == 7 { requests.append(request("PUT /config/s2", #"{"compatibility":"FULL"}"#)) }
         for each in requests {
           log += replica.log.machine.decide(each) { _ in true }.records
           try self.read(log, into: &replica)
@@ -95,18 +95,37 @@ struct ReplicaTests {
       var state = replica.log.machine.state
       for case .lostRecords(let saved, _) in notices {
         let copy = try #require(SchemaCopy(lines: saved.lines, md5: digest))
-        #expect(notices.count == 1 && copy.missingVersions(in: state).count == known.versionCount - state.versionCount)
+        #expect(notices.count == 1 && copy.missingParts(in: state).isEmpty == (summary(state) == summary(known)))
         let records = try copy.lines.split(separator: 10).map { line in
           let json = try #require(JSONValue(objectIn: Array(line)))
           return RegistryRecord(key: Array((json["key"]?.asString ?? "").utf8), value: json["payload"]?.asString.map { Array($0.utf8) })
         }
         #expect(OverwriteCheck.conflicts(of: records, with: state) == [])
         for record in records { state.replay(key: record.key, value: record.value) }
-        #expect(copy.missingVersions(in: state) == [])
+        #expect(copy.missingParts(in: state) == [])
       }
       if summary(state) != summary(known) { lossCount += 1 }
     }
     #expect((lossCount == 0) == (mutant == nil))
+  }
+
+  @Test func aBackupOfAnotherClusterIsFollowedByAGap() throws {
+    var (replica, log) = (RegistryReplica(RegistryMachine(md5: digest)), [RegistryRecord]())
+    let empty = replica.log.machine.state
+    for number in 0..<3 {
+      log += replica.log.machine.decide(request("POST /subjects/s\(number)/versions", body(avro(number)))) { _ in true }.records
+      try self.read(log, into: &replica)
+    }
+    let full = replica.log.machine.state
+    #expect(IDGap.record(after: log, in: full, noted: nil, name: "a") == nil)
+    #expect(IDGap.record(after: log, in: empty, noted: UsedIDs(topicID: .zero, id: 3), name: "a") == nil)
+    let ends = try [("a", nil), ("b", UsedIDs(topicID: .zero, id: 2))].map { (name: String, noted: UsedIDs?) in
+      var state = full
+      let gap = try #require(IDGap.record(after: log, in: empty, noted: noted, name: name))
+      state.replay(key: gap.key, value: gap.value)
+      return state.highestID
+    }
+    #expect(ends[0] != ends[1] && ends.allSatisfy { $0 >= 100_003 })
   }
 
   /// The topic is replaced by an old backup or loses its last records, and the broker restarts. Storing a note often fails.

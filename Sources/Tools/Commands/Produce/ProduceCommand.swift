@@ -108,8 +108,10 @@ struct ProduceCommand: AsyncParsableCommand {
     let reader = try self.openInput()
     var configuration: ProducerConfiguration = try self.producerConfiguration()
     if self.topic == TopicName.schemas {
-      let conflicts: [String]? = try await ClusterCommand.withAdmin(configuration.client) { try await SchemaBackup.conflicts(of: [], $0) }
-      if conflicts != nil { configuration.client.clientID = SchemaRestore.clientID }
+      let verdict: SchemaRestore.Verdict = try await ClusterCommand.withAdmin(configuration.client) {
+        try await SchemaRestore.check([], $0)
+      }
+      if verdict.conflicts != nil { configuration.client.clientID = SchemaRestore.clientID }
     }
     let producer = try KafkaProducer(configuration, onDelivery: { tally.note($0) }, onConnectivity: { ConnectivityReport.show($0) })
     var progress = ProgressLine(verb: "produced")
@@ -177,8 +179,7 @@ struct ProduceCommand: AsyncParsableCommand {
   }
 
   private func restore(_ backup: SchemaBackup, _ parser: LineParser, with producer: KafkaProducer) async throws {
-    try await TopicCommand.withAdmin(self.client) { try await backup.check($0) }
-    var rest = backup.lines[...]
+    var rest = try await ClusterCommand.withAdmin(try self.client.configuration()) { try await backup.checked($0) }[...]
     while let (number, record) = rest.first {
       let offer: ProducerState.Offer = producer.withState { state in
         state.accumulator.nextTag = number

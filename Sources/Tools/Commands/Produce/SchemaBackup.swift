@@ -7,7 +7,7 @@ import SchemaRegistry
 struct SchemaBackup {
   private static let byteCountMax: Int = 1 << 30
 
-  private(set) var lines: [(number: Int, record: ProducerRecord)] = []
+  private var lines: [(number: Int, record: ProducerRecord)] = []
   private var byteCount: Int = 0
 
   mutating func add(_ record: ProducerRecord, line: Int) -> ProducerState.Offer {
@@ -18,22 +18,20 @@ struct SchemaBackup {
     return .accepted
   }
 
-  /// Nil if the user may not read the topic.
-  static func conflicts(of records: [ProducerRecord], _ admin: KafkaAdmin) async throws -> [String]? {
-    do throws(KafkaError) { return try await SchemaRestore.conflicts(of: records, admin) } catch {
-      guard error.code == .topicAuthorizationFailed else { throw error }
-      return nil
+  /// Returns what to write, with line numbers.
+  func checked(_ admin: KafkaAdmin) async throws -> [(number: Int, record: ProducerRecord)] {
+    let verdict: SchemaRestore.Verdict = try await SchemaRestore.check(self.lines.map { $0.record }, admin)
+    if verdict.conflicts == nil {
+      StandardError.notice("Warning: without READ on \(TopicName.schemas), only the broker checks these records, batch by batch")
     }
-  }
-
-  func check(_ admin: KafkaAdmin) async throws {
-    guard let conflicts = try await Self.conflicts(of: self.lines.map { $0.record }, admin) else {
-      return StandardError.notice("Warning: without READ on \(TopicName.schemas), only the broker checks these records, batch by batch")
+    if let conflicts = verdict.conflicts, !conflicts.isEmpty {
+      throw CommandFailure(
+        "nothing was written: the registry has schemas that this input lacks, and the input would "
+          + conflicts.prefix(5).joined(separator: ", ") + (conflicts.count > 5 ? " and make \(conflicts.count - 5) more changes" : "")
+          + ". See \"A late restore\" in Docs/schemas.md")
     }
-    if conflicts.isEmpty { return }
-    throw CommandFailure(
-      "nothing was written: the registry has schemas that this input lacks, and the input would "
-        + conflicts.prefix(5).joined(separator: ", ") + (conflicts.count > 5 ? " and make \(conflicts.count - 5) more changes" : "")
-        + ". See \"A late restore\" in Docs/schemas.md")
+    guard let gap = verdict.gap, let last = self.lines.last else { return self.lines }
+    StandardError.notice("Adding a record that skips at least 100,000 schema IDs, because the source of this input may have used them")
+    return self.lines + [(last.number, gap)]
   }
 }

@@ -38,16 +38,19 @@ final class SchemaCopyFiles: SchemaCopyStore {
       if !state.isLoaded { self.load(&state) }
       var warnings: [String] = self.writeUnsaved(&state)
       for (path, copy) in state.saved.sorted(by: { $0.key < $1.key }) {
-        let missing: [String]? = present.flatMap { copy?.missingVersions(in: $0) }
-        if missing == [] { try? self.disk.removeFile(path) }
+        let missing: [String]? = present.flatMap { copy?.missingParts(in: $0) }
+        if missing == [], (try? self.disk.removeFile(path)) != nil {
+          self.log.info("schema registry removed a copy that its topic contains again", metadata: ["path": "\(path)"])
+        }
         if missing == [] || self.isGone(path) {
           state.saved.removeValue(forKey: path)
           continue
         }
         let lack: String = missing?.first.map { " lacks \($0)" + (missing?.count == 1 ? "" : " and others") } ?? " has lost schemas"
+        let size: String = copy.map { " (versions: \($0.versionCount))" } ?? ""
         warnings.append(
-          "\(TopicName.schemas)\(lack); a broker saved a copy in \(path). Restore it with `apus produce \(TopicName.schemas) --json "
-            + "--no-schema < FILE`, or delete the file to give them up")
+          "\(TopicName.schemas)\(lack); a broker saved a copy in \(path)\(size). Restore it with `apus produce \(TopicName.schemas) "
+            + "--json --no-schema < FILE`, on the source if this cluster mirrors the topic. Or delete the file to give it up")
       }
       return warnings
     }

@@ -200,11 +200,11 @@ def test_a_new_cluster_uses_no_id_that_the_source_of_its_backup_may_have_used(si
 
 
 def test_the_copy_keeps_newer_deletions_and_settings(site):
-    for name in "AB":
+    for name in "ABD":
         register(site.registry, name, name)
     backup = site.apus("consume", "_schemas", "--from-beginning", "--exit-at-end", "--json", "--no-schema").stdout
     register(site.registry, "C", "C")
-    for path in "B", "C", "C?permanent=true":
+    for path in "B", "C", "C?permanent=true", "D", "D?permanent=true":
         requests.delete(f"{site.registry}/subjects/{path}", timeout=60).raise_for_status()
     site.apus("schema", "config", "A", "--mode", "READONLY", "--schema-registry", site.registry)
     site.apus("topic", "delete", "_schemas", "--yes")
@@ -212,6 +212,10 @@ def test_the_copy_keeps_newer_deletions_and_settings(site):
     site.apus("produce", "_schemas", "--json", "--no-schema", input=backup)
     wait_until(lambda: "lacks the deletion of version 1 of subject 'B' and others" in doctor(site), "they are reported", 60)
     (copy,) = site.nodes[1].data.glob("lost-schemas-*.json")
+    refused = site.apus("produce", "_schemas", "--json", "--no-schema", input=copy.read_text(), check=False)
+    assert "lacks, such as version 1 of subject 'D'" in refused.stderr
+    for path in "D", "D?permanent=true":
+        requests.delete(f"{site.registry}/subjects/{path}", timeout=60).raise_for_status()
     site.apus("produce", "_schemas", "--json", "--no-schema", input=copy.read_text())
     site.end()
     assert get(site.start().registry, "/subjects") == ["A"] and get(site.registry, "/mode/A")["mode"] == "READONLY"
@@ -226,7 +230,7 @@ def test_deleting_the_copy_gives_its_schemas_up(site):
     site.end()
     (copy,) = site.nodes[1].data.glob("lost-schemas-*.json")
     copy.write_text("damaged")
-    site.start()
+    site.nodes[1].start()
     wait_until(lambda: f"has lost schemas; a broker saved a copy in {copy}" in doctor(site), "a damaged copy is kept", 60)
     copy.unlink()
     wait_until(lambda: "saved a copy" not in doctor(site), "the report ends", 60)
@@ -237,7 +241,7 @@ def test_a_lost_topic_never_restarts_the_ids(site):
     for name in "CD":
         site.apus("topic", "delete", "_schemas", "--yes")
         site.end()
-        site.start()
+        site.nodes[1].start()
         wait_until(lambda: "_schemas has lost all" in doctor(site), "the loss is reported", 60)
         assert "Restore it, or give them up" in register(site.registry, name, name).text
         site.apus("schema", "config", "--mode", "READWRITE", "--schema-registry", site.registry)
@@ -264,7 +268,8 @@ def test_a_late_restore_replaces_no_newer_schema(site):
     site.apus("produce", "_schemas", "--json", input=backup)
     site.apus("topic", "delete", "_schemas", "--yes")
     site.end()
-    site.start().apus("schema", "config", "--mode", "READWRITE", "--compatibility", "FULL", "--schema-registry", site.registry)
+    site.nodes[1].start()
+    site.apus("schema", "config", "--mode", "READWRITE", "--compatibility", "FULL", "--schema-registry", site.registry)
     add("money", "dollars")
     add("gone", "new")
     before = consume("_schemas")
@@ -363,7 +368,8 @@ def test_a_restored_reference_to_a_lost_version_never_means_a_newer_one(site):
     money, order = consume("_schemas", "--json").stdout.splitlines()
     site.apus("topic", "delete", "_schemas", "--yes")
     site.end()
-    site.start().apus("topic", "create", "_schemas", "--partitions", 1, "--config", "cleanup.policy=compact")
+    site.nodes[1].start()
+    site.apus("topic", "create", "_schemas", "--partitions", 1, "--config", "cleanup.policy=compact")
     site.apus("produce", "_schemas", "--json", input=order)
     key = {"keytype": "SCHEMA", "subject": "money", "version": 1, "magic": 1}
     newer = json.dumps({"key": key, "payload": {"id": 200_000, "schema": '"int"'}})
@@ -371,6 +377,7 @@ def test_a_restored_reference_to_a_lost_version_never_means_a_newer_one(site):
     add("money", ("count", "long"), ("price", "long"))
     assert get(site.registry, "/subjects/money/versions") == [2]
     assert "cannot decode" in consume("o", "--schema-registry", site.registry, "--json").stderr
+    wait_until(lambda: "refers to version 1 of subject 'money', which is missing" in doctor(site), "it is reported", 60)
     site.apus("produce", "_schemas", "--json", input=money)
     assert json.loads(consume("o", "--schema-registry", site.registry).stdout) == {"m": {"price": 100, "count": 2}}
 

@@ -5,13 +5,23 @@ import JSON
 ///
 /// A backup that has all the topic's versions continues its history, and may change anything. Any other may only add.
 public enum OverwriteCheck {
+  /// Names a version that the backup does not have, so that it may only add.
+  public static func firstVersion(of present: RegistryState, unknownTo backup: [RegistryRecord]) -> String? {
+    var ids: [VersionKey: Set<Int>] = [:]
+    for record in backup { if let (key, id) = Self.version(in: record) { ids[key, default: []].insert(id) } }
+    return present.subjects { _ in true }.flatMap(present.versions(of:)).first { ids[$0.key]?.contains($0.id) != true }?.key.description
+  }
+
+  private static func version(in record: RegistryRecord) -> (key: VersionKey, id: Int)? {
+    guard let json = JSONValue(objectIn: record.key), case .schema(let key)? = try? RecordKey(json) else { return nil }
+    return record.value.flatMap { JSONValue(objectIn: $0) }?["id"]?.asInt.map { (key, $0) }
+  }
+
   public static func conflicts(of backup: [RegistryRecord], with present: RegistryState) -> [String] {
     var (result, shared, clashes): (RegistryState, Set<VersionKey>, [String]) = (present, [], [])
     for record in backup {
       let isSkipped: Bool = result.replay(key: record.key, value: record.value) != nil
-      guard let json = JSONValue(objectIn: record.key), case .schema(let key)? = try? RecordKey(json),
-        let number = record.value.flatMap({ JSONValue(objectIn: $0) })?["id"]?.asInt
-      else { continue }
+      guard let (key, number) = Self.version(in: record) else { continue }
       let id: SchemaID = SchemaID(context: key.subject.context, number: number)
       if let old = present[key], old.id == number {
         if !isSkipped, result[key]?.content == old.content { shared.insert(key) }

@@ -106,7 +106,10 @@ public struct RegistryLog: Sendable {
     for (id, key) in state.overwritten.filter({ state.byID[$0.key].isEmpty }).sorted(by: { $0.key.number < $1.key.number }).prefix(5) {
       texts.append("the schema ID \(id.number) was overwritten by another \(key); it is in \(TopicName.schemas) only until compaction")
     }
-    return texts
+    let dangling: [String] = state.referrers.properties.filter { state[$0] == nil }.sorted().compactMap { target in
+      state.referrers[target].first { state[$0.key]?.isDeleted == false }.map { "\($0.key) refers to \(target), which is missing" }
+    }
+    return texts + dangling.prefix(5)
   }
 
   /// Returns nil when the read is complete.

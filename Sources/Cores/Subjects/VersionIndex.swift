@@ -6,6 +6,8 @@ struct VersionIndex<Property: Hashable & Sendable> {
 
   private var entries: [Property: [Entry]] = [:]
 
+  var properties: some Collection<Property> { self.entries.keys }
+
   subscript(property: Property) -> [Entry] { self.entries[property] ?? [] }
 
   mutating func set(_ version: SchemaVersion, under property: Property, isPresent: Bool) {

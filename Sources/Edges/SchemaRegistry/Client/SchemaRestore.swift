@@ -11,6 +11,8 @@ package enum SchemaRestore {
   package struct Verdict: Sendable {
     /// What the records would do to schemas that they do not know. Nil if the user may not read the topic.
     package let conflicts: [String]?
+    /// A version of the topic that the records lack.
+    package let unknownVersion: String?
     /// To be written after the records. See `IDGap`.
     package let gap: ProducerRecord?
   }
@@ -34,6 +36,7 @@ package enum SchemaRestore {
       name: "restore-\(UInt64.random(in: .min ... .max))")
     return Verdict(
       conflicts: state.map { OverwriteCheck.conflicts(of: backup, with: $0) },
+      unknownVersion: state.flatMap { OverwriteCheck.firstVersion(of: $0, unknownTo: backup) },
       gap: gap.map { ProducerRecord(topic: SchemaTopic.name, partition: 0, key: $0.key, value: $0.value) })
   }
 

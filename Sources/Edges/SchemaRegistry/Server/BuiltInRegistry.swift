@@ -78,7 +78,8 @@ package actor BuiltInRegistry {
   package func start() {
     guard self.follower == nil else { return }
     self.follower = Task {
-      while (try? await Task.sleep(for: .seconds(1))) != nil {
+      // The first report comes as soon as the broker serves.
+      while (try? await Task.sleep(for: self.topic == nil ? .milliseconds(50) : .seconds(1))) != nil {
         let note: UsedIDs? = self.cluster().usedIDs
         await self.catchUp()
         let problem: String? = self.failure?.description ?? self.replica.reasonToWait(given: note)

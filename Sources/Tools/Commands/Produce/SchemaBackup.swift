@@ -25,8 +25,9 @@ struct SchemaBackup {
       StandardError.notice("Warning: without READ on \(TopicName.schemas), only the broker checks these records, batch by batch")
     }
     if let conflicts = verdict.conflicts, !conflicts.isEmpty {
+      let example: String = verdict.unknownVersion.map { ", such as \($0)" } ?? ""
       throw CommandFailure(
-        "nothing was written: the registry has schemas that this input lacks, and the input would "
+        "nothing was written: the registry has schemas that this input lacks\(example), and the input would "
           + conflicts.prefix(5).joined(separator: ", ") + (conflicts.count > 5 ? " and make \(conflicts.count - 5) more changes" : "")
           + ". See \"A late restore\" in Docs/schemas.md")
     }

@@ -17,6 +17,11 @@ REGRESSIONS = [
     (9321723, "--nodes 3 --seconds 45 --faults all --load mixed --conditions mistakes,tokens"),
     # A topic was deleted during a shutdown, which then failed to rename its staged snapshot.
     (9322467, "--nodes 3 --seconds 30 --faults all --load varied --conditions log-dirs,silent-host,tiered-storage,tokens"),
+    # The check stopped a node while a repair had left its partitions in two racks.
+    (9323685, "--seconds 45 --roles separate --faults all --load varied "
+              "--conditions floating-addresses,new-addresses,racks,retention,telemetry"),
+    # A simulated registry kept its memory when it moved to another site.
+    (9323917, "--nodes 3 --seconds 20 --faults all --load recovery"),
     # A stopping broker loaded a share partition again, without its locks.
     (9304030, "--seconds 75 --load mixed --nodes 1 --faults all --conditions mistakes,share-groups"),
 ] + [

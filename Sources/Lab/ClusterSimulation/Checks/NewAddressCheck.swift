@@ -63,6 +63,10 @@ struct NewAddressCheck {
   }
 
   private mutating func restart(_ node: SimNode) -> Bool {
+    // A restart that outlasts the repair delay can leave two replicas in one rack. `apus cluster can-stop` would refuse the next.
+    if let racks = RackDrill(simulation: self.simulation), !racks.isSpread {
+      guard self.wait("the replicas did not spread over the racks again", until: { racks.isSpread && $0.isWhole }) else { return false }
+    }
     node.stop {}
     guard self.wait("node \(node.id) did not stop", until: { _ in node.life == nil }), self.pass(.milliseconds(300)) else { return false }
     self.setReachable(node, false)

@@ -42,13 +42,13 @@ struct RackDrill {
   /// An operator's cancellation has paused the repairs.
   private var isPaused: Bool { self.cluster.nodes.contains { $0.servingBroker?.controller.repairObstacle?.contains("cancelled") == true } }
 
+  /// Each partition is in all three racks, unless no repair may bring it there.
+  var isSpread: Bool { self.isPaused || self.partitions.allSatisfy { RackPlan.span($0.assignedReplicas) == 3 } }
+
   private func settle() -> Bool {
     self.wait("the replicas did not spread over the racks, or the leaders did not return to theirs") {
-      self.cluster.metadataCheck.newest?.repairs.isEmpty == true
-        && self.partitions.allSatisfy {
-          $0.inSyncReplicas.count == $0.assignedReplicas.count && self.plan.hasBestLeader($0)
-            && (RackPlan.span($0.assignedReplicas) == 3 || self.isPaused)
-        }
+      self.cluster.metadataCheck.newest?.repairs.isEmpty == true && self.isSpread
+        && self.partitions.allSatisfy { $0.inSyncReplicas.count == $0.assignedReplicas.count && self.plan.hasBestLeader($0) }
     } && self.simulation.waitForRecovery()
   }
 

@@ -68,6 +68,8 @@ final class SimRegistry: Sendable {
   /// `done` gets nil if the broker's process has ended.
   private func write(_ request: RegistryRequest, _ done: @escaping @Sendable ((decision: RegistryDecision, end: Int64)?) -> Void) {
     @Sendable func retry() { self.application.after(1...300) { self.write(request, done) } }
+    // A registry never reads another site's topic.
+    guard self.owner.withLock({ $0.era }) == self.application.era else { return done(nil) }
     self.read { hasRead in
       guard self.owner.withLock({ $0 }) == self.process, let image = self.image else { return done(nil) }
       var cluster: RegistryReplica.Cluster = .init()

@@ -1,7 +1,7 @@
 """Measures what value.schema.validation costs, and produce latency while a schema worker crashes or loops.
 
 Two brokers with default settings take turns. The client sends one prepared batch of 100-byte records again and again, so it costs
-almost nothing. The faults exist only in the test build: BROKER_BINARY=.build/test/apus.
+almost nothing. The faults exist only in the test build, so the latency is measured on .build/test/apus.
 """
 
 import argparse
@@ -40,6 +40,11 @@ def register(cluster: Any, subject: str, text: str) -> int:
     with closing(http.client.HTTPConnection(cluster.registry.removeprefix("http://"))) as connection:
         connection.request("POST", f"/subjects/{subject}/versions", json.dumps(body))
         return connection.getresponse().status
+
+
+def create_topic(cluster: Any, validates: bool) -> None:
+    register(cluster, "t-value", "")
+    cluster.apus("topic", "create", "t", "--partitions", 1, "--config", f"value.schema.validation={validates}")
 
 
 def exchange(cluster: Any, frame: bytes, seconds: float, in_flight: int, pause: float = 0) -> list[float]:
@@ -82,6 +87,8 @@ def latency(cluster: Any) -> list[str]:
                 failed += register(cluster, fault, f"deliberate_{fault} {next(numbers)}") == 500
                 time.sleep(0.2)
             cuts = statistics.quantiles(waits.result(), n=100)
+        if fault and not failed:
+            raise RuntimeError(f"no schema worker {name} in this build")
         lines.append(f"| {name} | {failed} | {cuts[49] * 1e3:.2f} | {cuts[98] * 1e3:.2f} |")
     return lines
 
@@ -97,15 +104,20 @@ def parse_options(description: str | None, report: str) -> argparse.Namespace:
 def main() -> None:
     options = parse_options(__doc__, "validation.md")
     root = conditions.data_root(options.directory, needs_disk=True)
+    with tempfile.TemporaryDirectory(dir=root) as directory:
+        faulty: Any = with_registry(Cluster(directory, 1))
+        faulty.nodes[1].binary = conditions.ROOT / ".build/test/apus"
+        with faulty:
+            create_topic(faulty, validates=True)
+            lines = ["The first table is from the test build, which has the faults.", "", *latency(faulty), ""]
     with (
         tempfile.TemporaryDirectory(dir=root) as directory,
         with_registry(Cluster(f"{directory}/off", 1)) as off,
         with_registry(Cluster(f"{directory}/on", 1)) as on,
     ):
         for cluster in off, on:
-            register(cluster, "t-value", "")
-            cluster.apus("topic", "create", "t", "--partitions", 1, "--config", f"value.schema.validation={cluster is on}")
-        lines = [*latency(on), "", *throughput(off, on, options.rounds)]
+            create_topic(cluster, validates=cluster is on)
+        lines += throughput(off, on, options.rounds)
     print("\n".join(lines))
     options.output.write_text("\n".join(conditions.header("Schema validation", conditions.own_command(), root) + lines) + "\n")
 

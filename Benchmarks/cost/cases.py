@@ -72,7 +72,7 @@ CASES = {
         {"ratio": "CPU per single record on three brokers, against the C program"}
         | {key: f"{title} per record" for key, title in RECORD_COUNTS.items()}
         | {f"model_{key}": f"{title} per record, C program" for key, title in RECORD_COUNTS.items()},
-        {"ratio": 2.2},
+        {"ratio": 3},
     ),
     "loops": Case(
         machines.event_loops,

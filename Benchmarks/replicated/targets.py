@@ -61,7 +61,7 @@ def cost_of_scale(samples: Samples, system: str) -> Iterator[Target]:
 
 
 def latency_of_fsync(samples: Samples, system: str) -> Iterator[Target]:
-    for percentile, limit in ("p50", 2), ("p99", 4):
+    for percentile, limit in ("p50", 2), ("p99", 3):
         own = partial(samples.median, system, "live", f"end_to_end_{percentile}_ms")
         yield f"live: end-to-end {percentile} against `os`", [Ratio(divide(own("fsync"), own("os")), at_most=limit)]
 

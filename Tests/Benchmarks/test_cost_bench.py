@@ -21,7 +21,7 @@ def test_the_report_compares_binaries_and_shows_failures():
     samples += [Sample("baseline", "sessions", "fsync", 1, {"ratio": 12}), Sample("apus", "record", "fsync", 1, error="no\nleader")]
     text = "\n".join(bench.render(samples, with_targets=True))
     assert "against none | 1.10 (1.00-3.00) | 12.0 | at most 1.2: met |" in text
-    assert "against the C program | - | - | at most 2.2: not measured |" in text
+    assert "against the C program | - | - | at most 3: not measured |" in text
     assert "| record | apus | no leader |" in text
     assert "at most" not in "\n".join(bench.render(samples, with_targets=False))
 

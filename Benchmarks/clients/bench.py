@@ -126,7 +126,7 @@ def open_samples(options: Namespace) -> Runs:
     """Keeps the successful samples of an unfinished run with the same settings and binaries."""
     settings = {key: str(getattr(options, key)) for key in ("only", "clients", "systems", "seconds", "profile", "directory", "kafka_home")}
     settings |= {name: hashlib.sha256(binary.read_bytes()).hexdigest() for name, binary in options.binaries.items()}
-    return Runs(options.output / "unfinished.jsonl", settings | {"rounds": options.rounds}, options.anew)
+    return Runs(options.output / "unfinished.jsonl", settings | {"rounds": options.rounds}, options.start_over)
 
 
 def run_all(options: Namespace, samples: Runs) -> None:

@@ -25,7 +25,7 @@ def parse(description: str | None, arguments: list[str]) -> argparse.Namespace:
     add("--baseline", type=Path, metavar="BINARY", help="a second Apus binary to measure in turns")
     add("--warm-minutes", type=float, default=15, help="time limit for warming Kafka; 0 also leaves Java clients cold (default: 15)")
     add("--profile", action="store_true", help="run `perf record -g` on the Apus brokers during each sample")
-    add("--anew", action="store_true", help="discard the samples of an unfinished run instead of resuming it")
+    add("--start-over", "--anew", action="store_true", help="discard the samples of an unfinished run instead of resuming it")
     add("--directory", help="where brokers keep their data; must be on a disk (default: .build)")
     add("--output", type=Path, help="directory for the report, samples, logs and profiles (default: .build/bench-clients[-partial])")
     options = parser.parse_args(arguments)

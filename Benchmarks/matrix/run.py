@@ -44,7 +44,7 @@ def parse():
     options.add_argument("--minutes", type=float, help="no workload begins later than this after the start (35; with --compare 11)")
     options.add_argument("--only", action="append", metavar="TEXT", help="only workloads with this in their names; may be repeated")
     options.add_argument("--output", type=Path, help="directory of the results")
-    options.add_argument("--anew", action="store_true", help="start over instead of resuming an unfinished run")
+    options.add_argument("--start-over", "--anew", action="store_true", help="start over instead of resuming an unfinished run")
     options = options.parse_args()
     rounds, seconds, minutes = (2, 1.5, 11) if options.quick else (3, 2, 11) if options.compare else (5, 4, 35)
     options.rounds, options.seconds = options.rounds or rounds, options.seconds or seconds
@@ -201,9 +201,9 @@ def main():
             sys.exit(f"no workload has {' or '.join(options.only)} in its name")
         settings = facts(options, everybody, cells)
         raw = report_directory(options, is_finished=False) / "unfinished.jsonl"
-        runs = Runs(raw, settings, options.anew)
+        runs = Runs(raw, settings, options.start_over)
         if runs.runs:
-            print(f"resuming after {len(runs.runs)} runs; --anew starts over", file=sys.stderr)
+            print(f"resuming after {len(runs.runs)} runs; --start-over discards them", file=sys.stderr)
         if not options.quick:
             print("touching memory", file=sys.stderr)
             subprocess.run([ROOT / "Benchmarks/Memory/touch.sh"], stdout=subprocess.DEVNULL, check=True)

@@ -71,7 +71,7 @@ def test_only_a_broken_guarantee_fails_a_run():
 
 def test_a_client_that_never_resumed_is_the_worst_and_not_in_time():
     samples = [replace(SAMPLE, pause=2, resumed=False), *(replace(SAMPLE, pause=pause) for pause in (1, 1, 1, 1, 2, 2, 3, 4, 61))]
-    assert shown_pauses(samples) == ["2.00", "61", ">2.00"]
+    assert shown_pauses(samples) == ["2.00", "61", ">61"]
     assert shown_share(samples) == "70%"
 
 

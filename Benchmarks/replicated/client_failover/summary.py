@@ -3,6 +3,7 @@
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
 from .history import Sample
 
@@ -19,8 +20,9 @@ def grouped(samples: Iterable[Sample], fields: tuple[str, ...]) -> dict[tuple[st
 
 
 def percentile(samples: list[Sample], percent: int) -> Sample:
-    """By nearest rank. A client that never resumed ranks above all that did."""
-    return sorted(samples, key=lambda sample: (not sample.resumed, sample.pause))[math.ceil(len(samples) * percent / 100) - 1]
+    """By nearest rank. A client that never resumed ranks above all that did, so it counts as pausing at least as long as they."""
+    ranked = sorted(samples, key=lambda sample: (not sample.resumed, sample.pause))[: math.ceil(len(samples) * percent / 100)]
+    return replace(ranked[-1], pause=max(sample.pause for sample in ranked))
 
 
 def shown_pause(sample: Sample) -> str:

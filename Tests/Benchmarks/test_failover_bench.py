@@ -10,7 +10,7 @@ import pytest
 from Benchmarks.replicated.client_failover.clients import Client
 from Benchmarks.replicated.client_failover.history import Anomalies, Event, Sample, has_resumed, longest_gap
 from Benchmarks.replicated.client_failover.options import parse
-from Benchmarks.replicated.client_failover.report import Results, table
+from Benchmarks.replicated.client_failover.report import Results, overview, table
 from Benchmarks.replicated.client_failover.summary import shown_pauses, shown_share
 from Harness.apus_process import ROOT
 from Harness.lab import unavailable
@@ -86,6 +86,16 @@ def test_the_table_merges_saved_systems_and_starts_without_a_fault(tmp_path):
         ["cut", "all", "all", "1.00 / 1.00 / 1.00 (100% of 1)", "35 / 35 / 35 (0% of 1); 2 duplicated"],
         ["cut", "raw", "produce", "0.70 / 0.70 / 0.70 (100% of 1)", ""],
         ["cut", "java", "produce", "1.00 / 1.00 / 1.00 (100% of 1)", "35 / 35 / 35 (0% of 1); 2 duplicated"],
+    ]
+
+
+def test_the_overview_has_the_range_of_the_rounds_and_none_for_a_single_round():
+    pauses = {1: (1, 2, 30), 2: (5, 6, 7), 3: (0.1, 3, 60)}
+    apus = [replace(SAMPLE, round=number, pause=pause) for number, of_round in pauses.items() for pause in of_round]
+    feeders = [replace(SAMPLE, library="raw", pause=0.1)] * 3
+    assert list(overview({"Apus": apus + feeders, "Kafka": [SAMPLE, replace(SAMPLE, fault="kill", pause=12)]}))[2:] == [
+        "| kill |  | 12 (one round) |",
+        "| cut | 3.00 (2.00-6.00) | 1.00 (one round) |",
     ]
 
 

@@ -10,7 +10,7 @@ from .clients import LIBRARIES, PROFILES
 from .faults import FAULTS
 from .history import Sample
 from .plot import plot
-from .summary import TARGET_SECONDS, grouped, shown_pauses, shown_share, totals
+from .summary import TARGET_SECONDS, grouped, shown_medians, shown_pauses, shown_share, totals
 
 ANOMALIES = ("lost", "duplicated", "reordered")
 OPERATIONS = ("produce", "consume", "commit")
@@ -45,13 +45,27 @@ def cell(samples: list[Sample]) -> str:
     return f"{' / '.join(shown_pauses(samples))} ({shown_share(samples)} of {len(samples)}){''.join(found)}"
 
 
-def table(systems: dict[str, list[Sample]]) -> Iterator[str]:
-    columns = {
+def columns_of(systems: dict[str, list[Sample]]) -> dict[str, list[Sample]]:
+    return {
         f"{system}, {profile} clients": of_profile
         for system, samples in systems.items()
         for profile in PROFILES
         if (of_profile := [sample for sample in samples if sample.profile == profile])
     }
+
+
+def overview(systems: dict[str, list[Sample]]) -> Iterator[str]:
+    columns = columns_of(systems)
+    yield f"| Fault | {' | '.join(columns)} |"
+    yield "|" + "---|" * (1 + len(columns))
+    for fault in FAULTS:
+        groups = [[sample for sample in samples if sample.fault == fault and sample.library != "raw"] for samples in columns.values()]
+        if any(groups):
+            yield f"| {fault} | {' | '.join(shown_medians(group) if group else '' for group in groups)} |"
+
+
+def table(systems: dict[str, list[Sample]]) -> Iterator[str]:
+    columns = columns_of(systems)
     yield f"| Fault | Client | Operation | {' | '.join(columns)} |"
     yield "|" + "---|" * (3 + len(columns))
     by_fault = [grouped((sample for sample in samples if sample.library != "raw"), ("fault",)) for samples in columns.values()]
@@ -68,6 +82,10 @@ def write_report(directory: Path) -> Path:
     plot(systems, directory / "failover.svg")
     lines = [
         "# Failover",
+        "",
+        "The pause of the median client in seconds: the median and the range of the rounds. Each round is one failure.",
+        "",
+        *overview(systems),
         "",
         "![The pause of each client, by fault](failover.svg)",
         "",

@@ -33,6 +33,15 @@ def shown_pauses(samples: list[Sample]) -> list[str]:
     return [shown_pause(percentile(samples, percent)) for percent in (50, 90, 100)]
 
 
+def shown_medians(samples: list[Sample]) -> str:
+    """The median and the range of the rounds' median pauses. The clients of one round see the same failure, so only rounds vary freely."""
+    medians = [percentile(of_round, 50) for of_round in grouped(samples, ("round",)).values()]
+    if len(medians) == 1:
+        return f"{shown_pause(medians[0])} (one round)"
+    median, lowest, highest = (shown_pause(percentile(medians, percent)) for percent in (50, 1, 100))
+    return f"{median} ({lowest}-{highest})"
+
+
 def shown_share(samples: list[Sample]) -> str:
     """Rounded down, so that 100% means every client."""
     return f"{100 * sum(sample.resumed and sample.pause <= TARGET_SECONDS for sample in samples) // len(samples)}%"

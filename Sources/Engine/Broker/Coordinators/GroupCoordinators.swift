@@ -46,6 +46,14 @@ final class GroupCoordinators: Sendable {
     if !deleted.isEmpty { for coordinator in self.all { coordinator.topicsDeleted(deleted) } }
   }
 
+  /// Whether this broker leads the partition of `group`, and no other broker can have taken it over.
+  func holdsLease(for group: String) -> Bool {
+    guard let partition: PartitionID = self.cache.offsetsPartition(of: group), let coordinator: GroupCoordinator = self[partition] else {
+      return false
+    }
+    return coordinator.partition.refusalToSpeak() == nil
+  }
+
   /// Asks the coordinator of `group`, which has to be this broker.
   func askGroup(
     _ group: String, _ request: GroupRequest, as writer: TransactionalWriter? = nil, _ reply: @escaping GroupReply

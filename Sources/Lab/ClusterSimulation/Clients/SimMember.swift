@@ -96,6 +96,11 @@ final class SimMember: Sendable {
     self.again()
   }
 
+  /// Real clients retry some errors only for some requests.
+  private func check(_ error: ErrorCode, isNot fatal: ErrorCode, in request: String) {
+    if error == fatal { self.client.board.violate(.process, "\(request) of \(self.client.name) got \(error), which clients do not retry") }
+  }
+
   private func beginAnew(keeping keepsID: Bool) {
     let id = self.state.withLock { state in
       defer { (state.epoch, state.owned, state.reported) = (0, [], nil) }
@@ -216,6 +221,7 @@ final class SimMember: Sendable {
     }
     peer.call(request, timeout: .seconds(5)) { result in
       guard case .success(let response) = result else { return self.failed(nil) }
+      self.check(response.errorCode, isNot: .coordinatorLoadInProgress, in: "SyncGroup")
       guard response.errorCode == .none else { return self.failed(response.errorCode) }
       self.take(ConsumerProtocol.partitions(in: response.assignment), in: joined.generationId)
       self.again()
@@ -227,6 +233,7 @@ final class SimMember: Sendable {
     if state.openCommits > 0 { return self.again(after: 10...50) }
     peer.call(HeartbeatRequest(groupId: self.group, generationId: state.epoch, memberId: state.id), timeout: .seconds(2)) { result in
       guard case .success(let response) = result else { return self.failed(nil) }
+      self.check(response.errorCode, isNot: .coordinatorLoadInProgress, in: "Heartbeat")
       if response.errorCode == .none { return self.again() }
       // It gives up everything before it joins again.
       if response.errorCode == .rebalanceInProgress { self.beginAnew(keeping: true) }
@@ -248,9 +255,9 @@ final class SimMember: Sendable {
       name: partition.topic, topicId: self.client.view.topics[partition.topic]?.id ?? .zero,
       partitionIndexes: [partition.partition.rawValue])
     peer.call(OffsetFetchRequest(groups: [.init(groupId: self.group, topics: [asked])]), timeout: .seconds(2)) { result in
-      guard case .success(let response) = result, let group = response.groups.first, group.errorCode == .none,
-        let answer = group.topics.first?.partitions.first, answer.errorCode == .none
-      else { return }
+      guard case .success(let response) = result, let group = response.groups.first else { return }
+      self.check(group.errorCode, isNot: .coordinatorNotAvailable, in: "OffsetFetch")
+      guard group.errorCode == .none, let answer = group.topics.first?.partitions.first, answer.errorCode == .none else { return }
       self.book.fetched(partition, answer.committedOffset, floor: floor)
     }
     self.state.withLock { $0.openCommits += 1 }

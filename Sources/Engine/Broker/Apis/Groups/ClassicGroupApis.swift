@@ -44,9 +44,11 @@ final class ClassicGroupApis: Sendable {
       assignments: request.assignments.map { ($0.memberId, Array($0.assignment.readableBytesView)) }, namesProtocol: context.version >= 5)
     self.groups.askGroup(request.groupId, .sync(sync)) { answer in
       let answer = answer.syncResult
+      // Java and aiokafka raise this error to the application. The rebalance did not move with the coordinator, so the member joins again.
+      let error: ErrorCode = answer.error == .coordinatorLoadInProgress ? .rebalanceInProgress : answer.error
       context.respond(
         SyncGroupResponse(
-          errorCode: answer.error, protocolType: answer.protocolType, protocolName: answer.protocolName,
+          errorCode: error, protocolType: answer.protocolType, protocolName: answer.protocolName,
           assignment: ByteBuffer(bytes: answer.assignment)))
     }
   }
@@ -55,7 +57,9 @@ final class ClassicGroupApis: Sendable {
     let id = GroupMemberID(
       group: request.groupId, member: request.memberId, instance: request.groupInstanceId, generation: request.generationId)
     self.groups.askGroup(request.groupId, .heartbeat(id)) { answer in
-      let error = answer.heartbeatResult
+      var error: ErrorCode = answer.heartbeatResult
+      // This error stops an aiokafka consumer for good. As in Kafka, the member goes on, since no rebalance can begin during the loading.
+      if error == .coordinatorLoadInProgress { error = self.groups.holdsLease(for: request.groupId) ? .none : .notCoordinator }
       context.respond(HeartbeatResponse(errorCode: error))
     }
   }

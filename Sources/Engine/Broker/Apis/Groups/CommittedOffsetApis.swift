@@ -113,7 +113,8 @@ final class CommittedOffsetApis: Sendable {
         requiresStable: request.requireStable)
       if group.memberId != nil { fetch.isFromMember = true }
       self.groups.askGroup(group.groupId, .fetch(fetch), requiring: .describe, context) { answer in
-        let error = answer.fetchResult.error
+        // As in Kafka: aiokafka, and Java before 3.9, do not retry an OffsetFetch after `COORDINATOR_NOT_AVAILABLE`.
+        let error: ErrorCode = answer.fetchResult.error == .coordinatorNotAvailable ? .notCoordinator : answer.fetchResult.error
         var topics = answer.fetchResult.topics.compactMap { topic -> TopicOffsets<FetchedOffset>? in
           if group.topics == nil { return context.mayList(.topic, topic.topic) ? topic : nil }
           if context.allows(.describe, .topic, topic.topic) { return topic }

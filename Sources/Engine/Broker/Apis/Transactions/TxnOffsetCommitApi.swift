@@ -50,9 +50,7 @@ final class TxnOffsetCommitApi: Sendable {
             .init(
               name: topic.name, topicId: topic.topicId,
               partitions: topic.partitions.map { partition in
-                // Older producers do not know the code, but what it means to them.
-                let code: ErrorCode = partition.errorCode == .staleMemberEpoch && !isVersion6 ? .illegalGeneration : partition.errorCode
-                return .init(partitionIndex: partition.partitionIndex, errorCode: code)
+                .init(partitionIndex: partition.partitionIndex, errorCode: Self.code(partition.errorCode, knownIn: context.version))
               })
           }))
     }
@@ -75,6 +73,15 @@ final class TxnOffsetCommitApi: Sendable {
       let code = error == .none && !missing.isEmpty ? ErrorCode.transactionAbortable : error
       if code == .none { return accept(.verified(verification)) }
       admitted(nil, Self.code(ofCommitFor: code, version))
+    }
+  }
+
+  /// Older producers do not expect some errors. They get one that means the same to them.
+  private static func code(_ code: ErrorCode, knownIn version: Int16) -> ErrorCode {
+    switch code {
+    case .staleMemberEpoch where version < 6: .illegalGeneration
+    case .coordinatorLoadInProgress where version < 2: .coordinatorNotAvailable
+    default: code
     }
   }
 

@@ -2,7 +2,6 @@
 
 import argparse
 import json
-import os
 import random
 import statistics
 import subprocess
@@ -14,6 +13,7 @@ from pathlib import Path
 
 from confluent_kafka import Producer
 
+from Benchmarks import conditions
 from Harness.apus_process import BINARY, ROOT, Apus, apus
 from Harness.ports import free_ports
 
@@ -84,8 +84,9 @@ def main() -> None:
     with tempfile.TemporaryDirectory(dir=ROOT / ".build") as directory, Apus(Path(directory) / "data", settings) as broker:
         fill(broker, options.records)
         rounds = [[*(consume(broker, flags) for flags in [PLAIN, *SEARCHES]), console(broker)] for _ in range(options.rounds)]
-    print(f"# Search\n\n`Benchmarks/run search`: {options.records:,} records of about 270 bytes in 6 partitions, written by librdkafka.")
-    print(f"The broker and the client share {os.cpu_count()} CPUs. Output is discarded. Medians of {options.rounds} rounds.\n")
+    print(*conditions.header("Search", conditions.own_command(), ROOT / ".build"), sep="\n")
+    print(f"{options.records:,} records of about 270 bytes in 6 partitions, written by librdkafka.")
+    print(f"Output is discarded. Medians of {options.rounds} rounds.\n")
     print("| Reader | Million records/s | Against plain | Memory, MiB |\n|---|---|---|---|")
     plain = statistics.median(runs[0][0] for runs in rounds)
     names = ["Plain consumer", *(f"`{flags}`" for flags in SEARCHES), "Console, by key (the whole node)"]

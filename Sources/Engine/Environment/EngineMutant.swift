@@ -75,6 +75,8 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case answersCoordinatedEarly
   /// A new coordinator does not read what those before it have written.
   case startsCoordinatorsEmpty
+  /// A heartbeat that reaches a loading coordinator gets `COORDINATOR_LOAD_IN_PROGRESS`.
+  case failsHeartbeatsWhileLoading
   /// The controller authorizes a forwarded request as the broker that forwarded it.
   case authorizesEnvelopeAsBroker
   /// Incremental fetches are not authorized, so a fetch session outlives a revoked permission.

@@ -76,7 +76,7 @@ final class BrokerApis: Sendable {
     self.localConfigs = LocalConfigApis(node: node, cache: cache, forwarding: self.forwarding, loggers: common.loggers)
 
     self.findCoordinator = FindCoordinatorApi(node: node, cache: cache, doubts: doubts, rejector: rejector, topicCreator: self.topicCreator)
-    self.classicGroups = ClassicGroupApis(groups: groups)
+    self.classicGroups = ClassicGroupApis(node: node, groups: groups)
     self.consumerGroups = ConsumerGroupApis(node: node, cache: cache, groups: groups, rejector: rejector)
     self.shares = ShareApis(shared: shared, services: services, coordinators: coordinators)
     self.mirrors = MirrorApis(manager: services.mirrors, forwarding: self.forwarding)

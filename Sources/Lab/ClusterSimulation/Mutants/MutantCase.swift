@@ -175,6 +175,7 @@
       // The coordinators'.
       MutantCase("answersCoordinatedEarly", 20..<24, load: .groups),
       MutantCase("startsCoordinatorsEmpty", 20..<24, load: .groups, quick: true),
+      MutantCase("failsHeartbeatsWhileLoading", 1..<12, faults: [.kill, .restart, .slowOpening], load: .groups),
       MutantCase("showsOpenTransactions", 20..<24, load: .transactions, quick: true),
       MutantCase("forgetsAborted", 20..<24, load: .transactions),
       MutantCase("trustsTransactions", 20..<24, load: .transactions),

@@ -6,9 +6,11 @@ import Wire
 
 /// The classic group protocol: JoinGroup, SyncGroup, Heartbeat, LeaveGroup.
 final class ClassicGroupApis: Sendable {
+  private let node: NodeContext
   private let groups: GroupCoordinators
 
-  init(groups: GroupCoordinators) {
+  init(node: NodeContext, groups: GroupCoordinators) {
+    self.node = node
     self.groups = groups
   }
 
@@ -59,7 +61,9 @@ final class ClassicGroupApis: Sendable {
     self.groups.askGroup(request.groupId, .heartbeat(id)) { answer in
       var error: ErrorCode = answer.heartbeatResult
       // This error stops an aiokafka consumer for good. As in Kafka, the member goes on, since no rebalance can begin during the loading.
-      if error == .coordinatorLoadInProgress { error = self.groups.holdsLease(for: request.groupId) ? .none : .notCoordinator }
+      if error == .coordinatorLoadInProgress, !self.node.environment.makes(.failsHeartbeatsWhileLoading) {
+        error = self.groups.holdsLease(for: request.groupId) ? .none : .notCoordinator
+      }
       context.respond(HeartbeatResponse(errorCode: error))
     }
   }

@@ -24,7 +24,7 @@ package struct AuditSurvey: Sendable {
 
   private mutating func collect(_ query: AuditQuery, _ admin: KafkaAdmin, _ configuration: ClientConfiguration) async throws {
     let nodes: [Int32] = try await admin.describeCluster(includingFenced: true).brokers.map { $0.id }
-    async let description: QuorumDescription? = try? admin.describeQuorum()
+    async let description: QuorumDescription? = Self.describeQuorum(configuration)
     let failure: KafkaError? = await self.ask(nodes, query, admin)
     if let failure, self.reports.isEmpty { throw failure }
     guard let quorum = await description else { return self.gaps.append("the quorum cannot be described, so there may be further nodes") }
@@ -41,6 +41,14 @@ package struct AuditSurvey: Sendable {
     let second: KafkaAdmin = KafkaAdmin(direct)
     _ = await self.ask(controllers, query, second, advice: advice)
     await second.close()
+  }
+
+  /// Uses connections of its own. Without a quorum the request waits, and so would every query behind it.
+  private static func describeQuorum(_ configuration: ClientConfiguration) async -> QuorumDescription? {
+    let admin: KafkaAdmin = KafkaAdmin(configuration)
+    let description: QuorumDescription? = try? await admin.describeQuorum()
+    await admin.close()
+    return description
   }
 
   /// Empty if the node does not know the query.

@@ -5,6 +5,7 @@ import JSON
 public struct AuditSearch {
   public static let disabledReport: JSONValue = .object([("gaps", .array(["auditing is off (audit.log.enable)"]))])
   public static let startOperation: String = "Start"
+  public static let stopOperation: String = "Stop"
   public static let unauditedOperation: String = "StartUnaudited"
   private static let removalOperation: String = "LinesRemoved"
   private static let gapCountMax: Int = 32
@@ -19,6 +20,8 @@ public struct AuditSearch {
   private var start: String = ""
   /// The first start with auditing on after the line that is being scanned.
   private var nextStart: String?
+  /// The first start of any sort after that line, unless a clean stop lies between them.
+  private var startWithoutStop: String?
   /// Matches up to this time were left out.
   private var cut: String = ""
 
@@ -64,6 +67,7 @@ public struct AuditSearch {
     let (operation, resource): (String, String) = (line.auditText("operation"), line.auditText("resource"))
     if operation == Self.startOperation { self.nextStart = time }
     guard self.gaps.count < Self.gapCountMax else { return }
+    self.noteUncleanStop(operation, at: time)
     if operation == Self.removalOperation, time >= self.query.since, let kind = AuditKind(rawValue: resource) {
       // The lines of kind `node` hold the gaps of all kinds.
       guard kind == .node || self.query.kinds.contains(kind) else { return }
@@ -77,9 +81,21 @@ public struct AuditSearch {
     }
   }
 
+  /// A run without a `Stop` line may also have lost the line that counts its drops.
+  private mutating func noteUncleanStop(_ operation: String, at time: String) {
+    if operation == Self.stopOperation { self.startWithoutStop = nil }
+    guard operation == Self.startOperation || operation == Self.unauditedOperation else { return }
+    if operation == Self.startOperation, time <= self.query.until, let next = self.startWithoutStop, next >= self.query.since {
+      self.gaps.append("it crashed or could not write before its start at \(next), so the last lines before that may be missing")
+    }
+    self.startWithoutStop = time
+  }
+
   public var report: JSONValue {
     var gaps: [String] = self.gaps
-    if self.droppedCount > 0 { gaps.append("lines were dropped, at least \(self.droppedCount): the disk was too slow or failed") }
+    if self.droppedCount > 0 {
+      gaps.append("lines were dropped, at least \(self.droppedCount): the disk was too slow, or the node's log has the error")
+    }
     if self.damagedCount > 0 { gaps.append("damaged lines were skipped: \(self.damagedCount)") }
     return .object([
       ("lines", .array(self.lines.reversed())), ("gaps", .array(gaps.map { .string($0) })), ("start", .string(self.start)),

@@ -63,6 +63,7 @@ struct Node {
       openFileCount: { PosixFile.openCount }, isSecured: config.broker.security.isEnabled
     ) { events.record($0) }
     let lanes = WorkLanes()
+    var startedAudit: AuditLog?
     do throws(StartError) {
       // Before a directory is touched, as the other ports.
       try NodeConsole.checkPort(config.broker)
@@ -71,10 +72,12 @@ struct Node {
         config, identity, security, server, lanes, events, log, logLevels, descriptorsMax)
       try audit?.start()
       if audit == nil { AuditLog.noteUnauditedStart(config.broker, log: log) }
+      startedAudit = audit
       self.console = try NodeConsole.open(
         config.broker, self.broker, NodeMetrics(self.broker, server, metrics, security.certificates), flight, listeners: listeners,
         log: log, backend: backend, security: security)
     } catch {
+      startedAudit?.stop()
       lanes.stop()
       server.stop(grace: .zero)
       throw error

@@ -82,10 +82,31 @@ import Testing
     #expect(self.report([Array(self.line("a").prefix(9))]).text.contains("damaged"))
   }
 
-  @Test func aPeriodWithoutAuditingIsOneGap() {
+  private func nodeLines(_ events: [(String, Int64)]) -> [[UInt8]] {
     let node: AuditClient = AuditClient(principal: nil, address: nil, via: "node")
-    let starts: [(String, Int64)] = [("Start", 1), ("StartUnaudited", 2), ("StartUnaudited", 3), ("Start", 4), ("Start", 6)]
-    let lines: [[UInt8]] = starts.map { AuditEvent($0.0, "node", "1").line(by: node, node: 1, timeMs: $0.1) }
+    return events.map { AuditEvent($0.0, "node", "1").line(by: node, node: 1, timeMs: $0.1) }
+  }
+
+  @Test func aRunWithoutAStopIsAGap() {
+    let lines: [[UInt8]] = self.nodeLines([("Start", 1), ("Stop", 2), ("Start", 3), ("Start", 5), ("Stop", 7), ("Start", 8)])
+    func gaps(since: Int64, until: Int64) -> JSONValue? {
+      var query: AuditQuery = AuditQuery()
+      (query.since, query.until) = (AuditEvent.time(since), AuditEvent.time(until))
+      return self.report(lines, query, kind: .node)["gaps"]
+    }
+    let gap: String =
+      "it crashed or could not write before its start at \(AuditEvent.time(5)), so the last lines before that may be missing"
+    #expect(gaps(since: 0, until: 9) == JSONValue.array([.string(gap)]))
+    #expect(gaps(since: 4, until: 4) == JSONValue.array([.string(gap)]))
+    #expect(gaps(since: 6, until: 9) == JSONValue.array([]))
+    #expect(gaps(since: 0, until: 2) == JSONValue.array([]))
+    #expect(self.report(self.nodeLines([("Start", 1), ("StartUnaudited", 5)]), kind: .node).text.contains(gap))
+  }
+
+  @Test func aPeriodWithoutAuditingIsOneGap() {
+    let lines: [[UInt8]] = self.nodeLines([
+      ("Start", 1), ("Stop", 1), ("StartUnaudited", 2), ("StartUnaudited", 3), ("Start", 4), ("Stop", 5), ("Start", 6),
+    ])
     let expected: JSONValue = .array([.string("auditing was off from \(AuditEvent.time(2)) to \(AuditEvent.time(4))")])
     #expect(self.report(lines, kind: .node)["gaps"] == expected)
     var later: AuditQuery = AuditQuery()

@@ -1,25 +1,35 @@
 import Auditing
 import ConfigCore
 import Environment
+import FoundationEssentials
 import PosixDisk
 import Storage
 import Synchronization
 
-/// The audit files of one node. Every method blocks. No file stays open, so an operator may move or delete any of them.
+/// The audit files of one node. Every method blocks. Only the lock stays open, so an operator may move or delete the others.
 final class AuditFiles: Sendable {
   private static let sizesName: String = "audit.sizes"
   private static let sizesByteCount: Int = 256
 
   let directory: String
   let rotation: AuditRotation
+  /// A log directory that has vanished must not come back empty.
+  private let mayRecreateDirectory: Bool
   private let disk: PosixDisk = PosixDisk()
+  private let heldLock: Mutex<PosixLock?> = Mutex(nil)
   /// The bytes that each kind's files hold unless somebody else has changed them. `audit.sizes` keeps them across restarts.
   private let sizes: Mutex<[AuditKind: Int64]> = Mutex([:])
 
   init(_ config: BrokerConfig) {
     self.directory = config.audit.directory ?? config.metadataLogDirectory
+    let ancestors: [String] = (config.logDirectories + [config.metadataLogDirectory]).map { AuditFiles.absolute($0) }
+    let path: String = AuditFiles.absolute(self.directory)
+    self.mayRecreateDirectory = !ancestors.contains { path.hasPrefix($0) }
     self.rotation = AuditRotation(fileByteCount: config.audit.fileByteCount, fileCount: config.audit.fileCount)
   }
+
+  /// Ends with a slash.
+  private static func absolute(_ path: String) -> String { URL(filePath: path).resolvingSymlinksInPath().path + "/" }
 
   /// Returns false if the directory has never had an audit log.
   func loadSizes() -> Bool {
@@ -51,14 +61,26 @@ final class AuditFiles: Sendable {
     try? SmallFile.write(bytes, to: file, at: 0)
   }
 
+  /// Throws only if another node holds the lock. Other faults show when a line is written.
+  func lock() throws(DiskError) {
+    do {
+      let lock: PosixLock = try self.disk.lock(self.path("audit.lock"))
+      self.heldLock.withLock { $0 = lock }
+    } catch {
+      if error.kind == .locked { throw error }
+    }
+  }
+
   func prepare() throws(DiskError) {
     if try self.disk.kind(of: self.directory) == nil { try self.disk.createDirectory(self.directory) }
+    try self.lock()
     _ = try self.disk.open(self.path(self.rotation.names(.node)[0]), .create)
   }
 
   /// Removes from `lines` those that it has written.
   func append(_ lines: inout ArraySlice<[UInt8]>, to kind: AuditKind) throws(DiskError) {
     let path: String = self.path(self.rotation.names(kind)[0])
+    if self.mayRecreateDirectory, try self.disk.kind(of: self.directory) == nil { try self.prepare() }
     while !lines.isEmpty {
       let file: PosixFile = try self.disk.open(path, .create)
       let end: Int64 = try file.byteCount()

@@ -41,7 +41,7 @@ final class AuditLog: AuditRecorder {
   /// Marks the start of a gap in the log of an earlier run, if there is one. Blocks.
   static func noteUnauditedStart(_ config: BrokerConfig, log: Logger) {
     let (files, node): (AuditFiles, Int32) = (AuditFiles(config), config.nodeID.rawValue)
-    guard files.loadSizes() else { return }
+    guard files.loadSizes(), (try? files.lock()) != nil else { return }
     let event: AuditEvent = AuditEvent(AuditSearch.unauditedOperation, "node", "\(node)")
     var lines: ArraySlice<[UInt8]> = [event.line(by: Self.itself, node: node, timeMs: WallClock.milliseconds())]
     do { try files.append(&lines, to: .node) } catch { log.warning("cannot record in the audit log that auditing is off: \(error)") }
@@ -50,7 +50,8 @@ final class AuditLog: AuditRecorder {
   /// Blocks. A node with a full disk must still start, so that it can delete data.
   func start() throws(StartError) {
     do { try self.files.prepare() } catch {
-      if error.kind != .noSpace { throw StartError(.configuration, "\(Keys.audit.directory.name): \(error)") }
+      let cause: String = error.kind == .locked ? "another node uses \(self.files.directory); give each node its own" : "\(error)"
+      if error.kind != .noSpace { throw StartError(.configuration, "\(Keys.audit.directory.name): \(cause)") }
     }
     self.writer.sync {
       _ = self.files.loadSizes()
@@ -61,7 +62,7 @@ final class AuditLog: AuditRecorder {
 
   /// Blocks, but not for a disk that hangs.
   func stop() {
-    self.record(.node, by: Self.itself, AuditEvent("Stop", "node", "\(self.node)"))
+    self.record(.node, by: Self.itself, AuditEvent(AuditSearch.stopOperation, "node", "\(self.node)"))
     let done: DispatchSemaphore = DispatchSemaphore(value: 0)
     self.writer.async {
       self.flush()

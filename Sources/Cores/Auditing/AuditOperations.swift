@@ -21,11 +21,22 @@ public enum AuditOperations {
     "OffsetDelete": "deleteoffsets", "DeleteShareGroupOffsets": "deleteoffsets",
   ]
 
+  /// The operations whose lines a search without `--kind` would miss.
+  private static let byKind: [(kind: AuditKind, names: [String])] = [
+    (.logins, ["Login", "Reauthenticate"]), (.access, ["Fetch", "InitProducerId", "Metadata", "Produce", "ShareFetch"]),
+    (.node, ["LinesDropped", "LinesRemoved", "Start", "StartUnaudited", "Stop"]),
+  ]
+
+  /// The kinds, beyond the default ones, that have lines for `filter`.
+  public static func furtherKinds(for filter: String) -> [AuditKind] {
+    Self.byKind.filter { !filter.isEmpty && $0.names.contains { Self.matches($0, filter: filter) } }.map { $0.kind }
+  }
+
   public static func isKnown(_ filter: String) -> Bool { Self.names.contains { Self.matches($0, filter: filter) } }
 
-  /// Ignores case and hyphens.
+  /// Ignores case, hyphens and underscores.
   static func matches(_ name: String, filter: String) -> Bool {
-    let part: String = filter.lowercased().filter { $0 != "-" }
+    let part: String = filter.lowercased().filter { $0 != "-" && $0 != "_" }
     return part.isEmpty || name.lowercased().contains(part) || Self.aliases[name, default: ""].contains(part)
   }
 }

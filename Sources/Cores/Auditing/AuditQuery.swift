@@ -46,6 +46,10 @@ public struct AuditQuery: Sendable, Equatable {
   /// Whether a line has the wanted member in another form. The lines of groups and mirrors name topics in their details.
   private func isImplied(_ key: String, by line: JSONValue) -> Bool {
     if key == "address" { return self.members.auditText(key) == "localhost" && Self.loopback.contains(line.auditText(key)) }
+    if key == "resource", self.members["resourceType"] == nil {
+      // As the table of `apus audit` shows it.
+      return self.members.auditText(key) == "\(line.auditText("resourceType")):\(line.auditText(key))"
+    }
     guard key == "resource" || key == "resourceType", self.members.auditText("resourceType") == "topic" else { return false }
     let (type, topic): (String, String) = (line.auditText("resourceType"), self.members.auditText("resource"))
     guard type == "group" || type == "mirror", case .array(let details)? = line["details"] else { return false }

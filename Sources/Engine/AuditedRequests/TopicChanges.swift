@@ -5,7 +5,10 @@ extension CreateTopicsRequest: AuditedRequest {
   public func describe(_ response: CreateTopicsResponse, to changes: inout ChangeList) {
     if self.validateOnly { return }
     for topic in self.topics {
-      changes.ask("topic", topic.name, topic.configs.map { ConfigText.setting(ConfigText.topic, $0.name, $0.value) })
+      var details: [String] = []
+      if topic.numPartitions != -1 { details.append("partitions=\(topic.numPartitions)") }
+      if topic.replicationFactor != -1 { details.append("replicationFactor=\(topic.replicationFactor)") }
+      changes.ask("topic", topic.name, details + topic.configs.map { ConfigText.setting(ConfigText.topic, $0.name, $0.value) })
     }
     for topic in response.topics {
       changes.add("topic", topic.name, topic.errorCode, topic.topicId == .zero ? [] : ["id=\(topic.topicId)"])

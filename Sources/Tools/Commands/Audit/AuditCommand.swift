@@ -16,14 +16,15 @@ package struct AuditCommand: AsyncParsableCommand {
       Exit codes: 0 success; 1 rejected or failed; 2 lines may be missing, and a warning says why; 64 usage error.
       """)
 
-  @Option(name: .shortAndLong, help: "Only this topic.") var topic: String?
-  @Option(name: .long, help: "Only this group.") var group: String?
-  @Option(name: .long, help: "Only the resources of this name, such as a user or a schema subject.") var resource: String?
+  @Option(name: .shortAndLong, help: "Only this topic.") var topic: [String] = []
+  @Option(name: .long, help: "Only this group.") var group: [String] = []
+  @Option(name: .long, help: "Only the resources of this name, such as bob or subject:orders-value.") var resource: [String] = []
   @Option(name: .long, help: "Only what this principal did, such as alice or User:alice.") var principal: String?
   @Option(name: .long, help: "Only requests from this IP address.") var address: String?
   @Option(name: .long, help: "Only operations whose name contains this text, such as delete.") var operation: String?
   @Option(name: .long, help: "Only this result.") var result: AuditResult?
-  @Option(name: .long, help: "The kind of line; repeat it for several. Default: changes, rejected and offsets.") var kind: [AuditKind] = []
+  @Option(name: .long, help: "The kind of line; repeat it for several. Default: changes, rejected, offsets and those of --operation.")
+  var kind: [AuditKind] = []
   @Option(
     name: .long, parsing: .unconditional, help: ArgumentHelp("The earliest time, such as -2h or 2026-03-01.", valueName: "time"),
     transform: TimeArgument.parse)
@@ -38,9 +39,7 @@ package struct AuditCommand: AsyncParsableCommand {
 
   package func validate() throws {
     if !AuditQuery.limits.contains(self.limit) { throw ValidationError("--limit must be 1 to \(AuditQuery.limits.upperBound).") }
-    if [self.topic, self.group, self.resource].count(where: { $0 != nil }) > 1 {
-      throw ValidationError("Specify only one of --topic, --group and --resource.")
-    }
+    if self.names.count > 1 { throw ValidationError("Specify only one of --topic, --group and --resource, and only once.") }
     if self.since?.milliseconds ?? 0 > self.until?.milliseconds ?? .max { throw ValidationError("--since is later than --until.") }
     if self.operation?.utf8.count ?? 0 > 100 { throw ValidationError("--operation is longer than the name of any operation.") }
     if let operation = self.operation, !AuditOperations.isKnown(operation) {
@@ -51,15 +50,16 @@ package struct AuditCommand: AsyncParsableCommand {
     }
   }
 
+  private var names: [String] { self.topic + self.group + self.resource }
+
   private var query: AuditQuery {
-    let type: String? = self.topic != nil ? "topic" : self.group != nil ? "group" : nil
-    let name: String? = self.topic ?? self.group ?? self.resource
+    let type: String? = !self.topic.isEmpty ? "topic" : !self.group.isEmpty ? "group" : nil
     let principal: String? = self.principal.map { $0.lowercased().hasPrefix("user:") ? "User:\($0.dropFirst(5))" : "User:\($0)" }
     var query: AuditQuery = AuditQuery(members: [
-      ("resource", name), ("resourceType", type), ("principal", principal), ("address", self.address?.lowercased()),
+      ("resource", self.names.first), ("resourceType", type), ("principal", principal), ("address", self.address?.lowercased()),
       ("result", self.result?.rawValue),
     ])
-    if !self.kind.isEmpty { query.kinds = self.kind }
+    query.kinds = self.kind.isEmpty ? query.kinds + AuditOperations.furtherKinds(for: self.operation ?? "") : self.kind
     (query.operation, query.limit) = (self.operation ?? "", self.limit)
     (query.since, query.until) = (AuditEvent.time(self.since?.milliseconds ?? 0), AuditEvent.time(self.until?.milliseconds ?? .max))
     return query
@@ -74,8 +74,9 @@ package struct AuditCommand: AsyncParsableCommand {
       Listing.print(
         .object([("lines", .array(lines)), ("hasMore", .bool(hasMore)), ("warnings", .array(warnings)), ("starts", .object(starts))]))
     } else if lines.isEmpty {
-      StandardError.line(
-        "No matching lines of kind \(self.query.kinds.map { $0.rawValue }.joined(separator: ", ")); --kind selects others.")
+      let kinds: String = self.query.kinds.map { $0.rawValue }.joined(separator: ", ")
+      let advice: String = self.names.isEmpty ? "" : " A name must match in full; patterns are not supported."
+      StandardError.line("No matching lines of kind \(kinds); --kind selects others.\(advice)")
     } else {
       var table: ResultTable = ResultTable(["time", "node", "principal", "address", "via", "operation", "resource", "result", "details"])
       for line in lines { table.add(Self.row(line)) }

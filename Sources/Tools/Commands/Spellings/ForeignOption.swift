@@ -20,6 +20,7 @@ enum ForeignOption {
 
   /// By command. Spaces separate the spellings.
   private static let own: [String: [String: ForeignOption]] = [
+    "audit": ["--user": .rejected(advice: "use --principal NAME to see what a user did, or --username NAME to log in")],
     "consume": [
       "-c --num --max-messages": .alias("--count"), "-G": .alias("--group"), "--partitions": .alias("--partition"),
       "-C -q -u": .redundant, "--isolation-level": .byValue,

@@ -3,6 +3,7 @@
 import base64
 import fcntl
 import json
+import shutil
 import signal
 import struct
 
@@ -115,6 +116,19 @@ def test_filters_match_what_is_meant(secure):
         assert done.returncode == 64 and advice in done.stderr
 
 
+def test_no_filter_is_silently_ignored(secure):
+    secure.apus("topic", "create", "sized", "--partitions", 2, "--replication-factor", 1)
+    ((details,),) = audit(secure, "details", "--resource", "topic:sized", "--operation", "CREATE_TOPICS")
+    assert details[:2] == ["partitions=2", "replicationFactor=1"]
+    assert audit(secure, "details", "--resource", "group:sized") == []
+    assert set(audit(secure, "operation", "--operation", "login")) == {("Login",)}
+    assert audit(secure, "operation", "--operation", "login", "--kind", "changes") == []
+    assert "patterns are not supported" in secure.apus("audit", "--topic", "siz*").stderr
+    for flags, advice in [(("--topic", "a", "--topic", "b"), "only once"), (("--user", "alice"), "--principal")]:
+        done = secure.apus("audit", *flags, check=False)
+        assert done.returncode == 64 and advice in done.stderr
+
+
 def test_mirror_lines_name_the_action(secure):
     source = secure.nodes[1].address
     for action, *flags in [("create", "--source", source, "--topics", "orders?"), ("pause",), ("resume",)]:
@@ -142,6 +156,54 @@ def test_removed_files_and_periods_without_auditing_are_reported(tmp_path):
         assert done.returncode == 2
         for gap in ("'changes' were deleted", "'rejected' were deleted", "auditing was off from"):
             assert done.stderr.count(gap) == 1, done.stderr
+
+
+def test_drops_that_the_node_could_not_record_are_reported_after_a_restart(tmp_path):
+    directory, moved = tmp_path / "audit", tmp_path / "moved"
+    with Cluster(tmp_path, 1, ON | {"audit.log.dir": directory}) as cluster:
+        cluster.apus("topic", "create", "victim")
+        assert audit(cluster, "operation") == [("CreateTopics",)]
+        directory.rename(moved)
+        directory.touch()
+        cluster.apus("topic", "delete", "victim", "--yes")
+        cluster.nodes[1].stop()
+        directory.unlink()
+        moved.rename(directory)
+        cluster.nodes[1].start()
+        assert audit(cluster, "operation", code=2) == [("CreateTopics",)]
+        assert "node 1: it crashed or could not write" in cluster.apus("audit", check=False).stderr
+
+
+def test_a_deleted_directory_is_created_again(tmp_path):
+    with Cluster(tmp_path, 1, ON | {"audit.log.dir": tmp_path / "audit"}) as cluster:
+        assert audit(cluster, "operation", "--kind", "node") == [("Start",)]
+        shutil.rmtree(tmp_path / "audit")
+        cluster.apus("topic", "create", "later")
+        assert audit(cluster, "resource", code=2) == [("later",)]
+        assert "dropped" not in cluster.apus("audit", check=False).stderr
+
+
+def test_two_nodes_cannot_share_a_directory(tmp_path):
+    shared = {"audit.log.dir": tmp_path / "audit"}
+    with Cluster(tmp_path, 1, ON | shared) as cluster:
+        listener = f"PLAINTEXT://127.0.0.1:{free_ports(1)[0]}"
+        settings = shared | {"audit.log.enable": "true", "log.dirs": tmp_path / "other", "listeners": listener}
+        done = apus("start", *[word for key, value in settings.items() for word in ("--set", f"{key}={value}")], check=False)
+        assert done.returncode == 78 and "another node uses" in done.stderr
+        assert audit(cluster, "operation", "--kind", "node") == [("Start",)]
+
+
+def test_the_last_node_answers_without_a_quorum(tmp_path):
+    with SecureCluster(tmp_path, 3, ON) as cluster:
+        cluster.apus("topic", "create", "orders")
+        cluster.wait_for_metadata()
+        ask(cluster.connect(cluster.nodes[3]), deletion("orders"))
+        for number in (1, 2):
+            cluster.nodes[number].kill()
+        options = ("-b", cluster.nodes[3].address, "--command-config", cluster.command_config(), "--timeout", "5s")
+        done = apus("audit", "--operation", "delete", *options, check=False)
+        assert done.returncode == 2 and "topic:orders" in done.stdout, done.stderr
+        assert "node 1 could not be asked" in done.stderr and "node 2 could not be asked" in done.stderr
 
 
 def test_across_nodes_without_an_authorizer(tmp_path):

@@ -23,7 +23,7 @@ struct LogDirectoryCheck {
   /// Fails a directory, which stays failed until every partition has accepted a write. Returns false after a violation.
   func checkFailure() -> Bool {
     guard self.cluster.plan.directories.hasSeveral else { return true }
-    guard self.waitForAssignments() else { return false }
+    guard RackDrill(simulation: self.simulation)?.waitForSpread() != false, self.waitForAssignments() else { return false }
     guard self.cluster.plan.topics.allSatisfy({ Int($0.replicationFactor) > $0.minInSyncReplicas }) else { return true }
     let node = self.cluster.brokers[Int(self.cluster.seed % UInt64(self.cluster.brokers.count))]
     guard let path = self.paths.dropFirst().first(where: { self.replicaCount(in: $0, on: node) > 0 }) else { return true }

@@ -47,6 +47,16 @@ extension SimAdmin {
     }
   }
 
+  /// Changes a `replica.repair` key, which ends the pause after a cancelled repair.
+  func resumeRepairs() {
+    self.client.board.record(.note("resumes the repairs"), self.client.subject)
+    let rate: BrokerKey<Int64> = Keys.repair.throttledRate
+    let request: IncrementalAlterConfigsRequest = .init(resources: [
+      .init(resourceType: 4, resourceName: "", configs: [.init(name: rate.name, value: "\(rate.defaultValue + 1)")])
+    ])
+    self.ask(request) { for answer in $0.responses { self.expect(answer.errorCode, "a new repair rate") } }
+  }
+
   // MARK: - Voters
 
   /// Takes a vote away, or gives one to a node that has none: whichever the leader of the quorum names.

@@ -31,7 +31,7 @@ struct RackDrill {
   }
 
   func run() {
-    guard !self.cluster.board.hasViolations, self.settle(), self.loseBroker(), self.settle() else { return }
+    guard !self.cluster.board.hasViolations, self.resumeRepairs(), self.settle(), self.loseBroker(), self.settle() else { return }
     self.loseRack()
   }
 
@@ -44,6 +44,17 @@ struct RackDrill {
 
   /// Each partition is in all three racks, unless no repair may bring it there.
   var isSpread: Bool { self.isPaused || self.partitions.allSatisfy { RackPlan.span($0.assignedReplicas) == 3 } }
+
+  private func resumeRepairs() -> Bool {
+    guard self.isPaused else { return true }
+    self.cluster.admin.resumeRepairs()
+    return self.wait("the repairs did not resume") { !self.isPaused }
+  }
+
+  /// After this, a partition keeps two racks when it loses any one replica.
+  func waitForSpread() -> Bool {
+    self.wait("the replicas did not spread over the racks") { self.cluster.metadataCheck.newest?.repairs.isEmpty == true && self.isSpread }
+  }
 
   private func settle() -> Bool {
     self.wait("the replicas did not spread over the racks, or the leaders did not return to theirs") {
@@ -60,7 +71,7 @@ struct RackDrill {
 
   private func loseBroker() -> Bool {
     let victim: SimNode = self.cluster.brokers[Int(self.cluster.seed % UInt64(self.cluster.brokers.count))]
-    guard self.cluster.brokers.count > 3, !self.isPaused, self.keepsQuorum(without: [victim]) else { return true }
+    guard self.cluster.brokers.count > 3, self.keepsQuorum(without: [victim]) else { return true }
     victim.retire()
     defer { victim.revive() }
     return self.wait("the replicas of broker \(victim.id) were not rebuilt") {

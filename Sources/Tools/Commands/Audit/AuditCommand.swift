@@ -16,9 +16,10 @@ package struct AuditCommand: AsyncParsableCommand {
       Exit codes: 0 success; 1 rejected or failed; 2 lines may be missing, and a warning says why; 64 usage error.
       """)
 
-  @Option(name: .shortAndLong, help: "Only this topic.") var topic: [String] = []
-  @Option(name: .long, help: "Only this group.") var group: [String] = []
-  @Option(name: .long, help: "Only the resources of this name, such as bob or subject:orders-value.") var resource: [String] = []
+  @Option(name: .shortAndLong, help: "Only this topic. Give one at most.") var topic: [String] = []
+  @Option(name: .long, help: "Only this group. Give one at most.") var group: [String] = []
+  @Option(name: .long, help: "Only the resources of this name, such as bob or subject:orders-value. Give one at most.")
+  var resource: [String] = []
   @Option(name: .long, help: "Only what this principal did, such as alice or User:alice.") var principal: String?
   @Option(name: .long, help: "Only requests from this IP address.") var address: String?
   @Option(name: .long, help: "Only operations whose name contains this text, such as delete.") var operation: String?

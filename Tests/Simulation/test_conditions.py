@@ -22,6 +22,8 @@ REGRESSIONS = [
               "--conditions floating-addresses,new-addresses,racks,retention,telemetry"),
     # The check failed a log directory while a cancelled repair had left a partition in two racks.
     (9324161, "--seconds 45 --roles separate --faults all --load varied --conditions log-dirs,racks,retention,share-groups"),
+    # A follower went offline when it had to truncate into a corrupt sealed segment.
+    (77169, "--seconds 45 --roles separate --faults all --load varied --conditions log-dirs,racks"),
     # A simulated registry kept its memory when it moved to another site.
     (9323917, "--nodes 3 --seconds 20 --faults all --load recovery"),
     # A stopping broker loaded a share partition again, without its locks.

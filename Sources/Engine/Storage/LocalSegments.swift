@@ -450,8 +450,12 @@ struct LocalSegments: Sendable {
   mutating func cutPoint(for offset: Offset) throws(StorageError) -> (index: Int, position: Int64, endOffset: Offset) {
     let index = self.index(for: offset)
     let position = try self.position(of: offset, in: index)
-    var cursor = try self.all[index].cursor(from: position)
-    let end = min(offset, try cursor.peek()?.baseOffset ?? offset)
+    var end: Offset = offset
+    // A segment that goes whole may be unreadable.
+    if offset > self.all[index].baseOffset {
+      var cursor = try self.all[index].cursor(from: position)
+      end = min(offset, try cursor.peek()?.baseOffset ?? offset)
+    }
     // Instead of an empty segment, the previous one becomes active, unless it would have to be unsealed for that.
     guard position == 0, index > 0, self.all[index - 1].sealed == nil else { return (index, position, end) }
     return (index - 1, self.all[index - 1].byteCount, end)

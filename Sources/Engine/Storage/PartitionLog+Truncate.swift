@@ -33,6 +33,19 @@ extension PartitionLog {
     try self.finishTruncation()
   }
 
+  /// A cut within a sealed segment rewrites the part that stays. If that is corrupt, returns the error and the segment's base offset,
+  /// where a cut still succeeds. Blocks.
+  public func corruption(blockingCutAt offset: Offset) -> (baseOffset: Offset, cause: StorageError)? {
+    let index: Int = self.segments.index(for: offset)
+    let segment: Segment = self.segments.all[index]
+    guard segment.sealed != nil, offset > segment.baseOffset else { return nil }
+    var reader: BatchReader = BatchReader(segment, self.segments.expectedHeaders(of: index, epochs: self.epochs.cache))
+    do { while reader.nextOffset <= offset, try reader.next() != nil {} } catch {
+      if case .corrupt = error { return (segment.baseOffset, error) }
+    }
+    return nil
+  }
+
   /// The records below this offset may have replaced earlier values of their keys.
   public var compactedEnd: Offset { self.config.compaction == nil ? .zero : min(self.segments.wholeFrom, self.logEndOffset) }
 

@@ -33,6 +33,34 @@ struct SealedDamageTests {
     #expect(try log.append(makeBatch(values: [[3]])).baseOffset == Offset(10))
   }
 
+  @Test("A cut within it is known to fail, and a cut at its start succeeds", arguments: [false, true])
+  func cutWithin(hasFailedBefore: Bool) throws {
+    var faulty = try FaultyLog(LogConfig(sealing: SealingConfig(lag: .zero, segmentByteCountMin: 1)))
+    for _ in 0..<2 {
+      for _ in 0..<10 { try faulty.log.append(makeBatch(values: [[UInt8](repeating: 1, count: 500)])) }
+      try faulty.log.roll(now: Timestamp(0))
+    }
+    try faulty.log.append(makeBatch(values: [[2]]))
+    try faulty.log.flush()
+    try faulty.log.checkpoint()
+    for _ in 0..<2 { _ = try faulty.log.sealNext(now: Timestamp(1 << 50)) }
+    let bytes = try faulty.log.readAll()
+    try faulty.closeCleanly()
+    faulty.disk.corrupt(faulty.path(LogFileName.name(Offset(10), .sealedLog)), at: 30)
+    try faulty.reopen()
+    if hasFailedBefore {
+      #expect(throws: StorageError.self) { try faulty.log.truncate(to: Offset(15), now: Timestamp(0)) }
+      faulty.disk.killProcess()
+      try faulty.reopen()
+    }
+    let blocked = [5, 10, 15, 20].map { faulty.log.corruption(blockingCutAt: Offset($0))?.baseOffset }
+    #expect(blocked == [nil, nil, Offset(10), nil])
+    try faulty.log.giveUpRecords(from: Offset(10), now: Timestamp(0))
+    let kept = try faulty.log.readAll()
+    #expect(kept.count > 5000 && bytes.starts(with: kept))
+    #expect(try faulty.log.append(makeBatch(values: [[3]])).baseOffset == Offset(10))
+  }
+
   /// From the file's end: the highest byte of the frame's size in the seek table, and of the segment's in front of that.
   @Test("A size that has become huge is not believed", arguments: [26, 42])
   func size(fromEnd: Int) throws {

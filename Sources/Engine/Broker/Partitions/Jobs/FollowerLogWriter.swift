@@ -28,6 +28,8 @@ struct FollowerLogWriter: Sendable {
   /// Stored in `Partition.State`, under the partition lock.
   struct State: Sendable {
     fileprivate var deferredAppend: DeferredAppendSlot = DeferredAppendSlot()
+    /// This replica is in the ISR or is an eligible leader, so the controller counts on its committed records.
+    var isElectable: Bool = true
   }
 
   private let partition: Partition
@@ -199,15 +201,23 @@ struct FollowerLogWriter: Sendable {
 
   /// Cuts what the leader does not have. Blocks, without the partition's lock: on `followerLane`.
   private func cut() {
-    var followsLoss: Bool = false
+    var (followsLoss, isElectable): (Bool, Bool) = (false, true)
     self.partition.withDetachedLog { state -> LogCut? in
+      isElectable = state.followerWriter.isElectable
       followsLoss = state.replica.follower?.uncleanLeaderEpoch ?? .unknown > Partition.lastEpoch(state.log)
       return state.log.state == .online ? state.replica.takeCut() : nil
     } work: { cut, log throws(StorageError) in
       let now = self.environment.wallClock()
       switch cut {
       case .end(let offset) where followsLoss && offset < log.compactedEnd: try log.giveUpRecords(from: offset, now: now)
-      case .end(let offset): if !self.environment.makes(.keepsDivergingTail) { try log.truncate(to: offset, now: now) }
+      case .end(let offset):
+        if !isElectable, let corruption = log.corruption(blockingCutAt: offset) {
+          // The replica would go offline after every start. Instead it fetches the whole segment again.
+          self.partition.events.record(.readFailed(self.partition.topicPartition, corruption.baseOffset, cause: corruption.cause))
+          try log.giveUpRecords(from: corruption.baseOffset, now: now)
+        } else if !self.environment.makes(.keepsDivergingTail) {
+          try log.truncate(to: offset, now: now)
+        }
       case .restart(let offset): try log.truncateFully(to: offset, now: now)
       case .skipRemoteLog(let start):
         guard let summary = RemoteLogSummary(text: start.summary) else { return invariant(false, "the fetcher has parsed the summary") }

@@ -21,6 +21,8 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case ignoresDivergence
   /// A follower keeps what its leader does not have.
   case keepsDivergingTail
+  /// A follower outside the ISR truncates within a corrupt sealed segment, instead of copying it again.
+  case truncatesCorruptSegment
   /// A flush leaves the names of new segments to chance.
   case leavesDirectoriesUnsynced
   /// Recovery takes every batch that is long enough.

@@ -8,16 +8,16 @@
     var faults: Set<FaultKind>?
     var load: ClientLoad
     var conditions: Conditions
-    var hasSeparateRoles: Bool = false
+    var hasSeparateRoles: Bool
     /// Found by one of its first seeds, so that every run of the tests can look for it.
     public var isQuick: Bool
 
     init(
       _ mutant: String, _ seeds: Range<UInt64>, nodes: Int = 3, seconds: Int64 = 40, faults: Set<FaultKind>? = nil,
-      load: ClientLoad = .busy, conditions: Conditions = Conditions(), quick: Bool = false
+      load: ClientLoad = .busy, conditions: Conditions = Conditions(), separateRoles: Bool = false, quick: Bool = false
     ) {
       (self.mutant, self.seeds, self.nodeCount, self.seconds, self.faults) = (mutant, seeds, nodes, seconds, faults)
-      (self.load, self.conditions, self.isQuick) = (load, conditions, quick)
+      (self.load, self.conditions, self.hasSeparateRoles, self.isQuick) = (load, conditions, separateRoles, quick)
     }
 
     public var description: String { self.mutant }
@@ -44,9 +44,7 @@
     }
 
     private static func racks(_ mutant: String, faults: Set<FaultKind> = [], with others: Set<Conditions.Kind> = []) -> MutantCase {
-      var made: MutantCase = MutantCase(mutant, 0..<20, seconds: 26, faults: faults, conditions: Conditions(others.union([.racks])))
-      made.hasSeparateRoles = true
-      return made
+      MutantCase(mutant, 0..<20, seconds: 26, faults: faults, conditions: Conditions(others.union([.racks])), separateRoles: true)
     }
 
     /// What most of them are run with: everything that there was when their seeds were chosen, but bits that flip.
@@ -63,6 +61,9 @@
       MutantCase("tellsLatestTooEarly", 37..<47, faults: Self.most),
       MutantCase("ignoresDivergence", 24..<34, faults: Self.most),
       MutantCase("keepsDivergingTail", 20..<24, faults: Self.most, quick: true),
+      MutantCase(
+        "truncatesCorruptSegment", 77169..<77569, seconds: 45, faults: Set(FaultKind.allCases), load: .varied,
+        conditions: Conditions([.logDirectories, .racks]), separateRoles: true),
       MutantCase("leavesDirectoriesUnsynced", 20..<24, faults: Self.most, quick: true),
       MutantCase("forgetsProducers", 15..<20, faults: [.kill, .power], quick: true),
       MutantCase("recoversUnchecked", 22..<62, nodes: 1, faults: [.power, .bitFlip]),

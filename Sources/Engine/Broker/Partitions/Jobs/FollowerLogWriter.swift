@@ -211,7 +211,7 @@ struct FollowerLogWriter: Sendable {
       switch cut {
       case .end(let offset) where followsLoss && offset < log.compactedEnd: try log.giveUpRecords(from: offset, now: now)
       case .end(let offset):
-        if !isElectable, let corruption = log.corruption(blockingCutAt: offset) {
+        if !isElectable, !self.environment.makes(.truncatesCorruptSegment), let corruption = log.corruption(blockingCutAt: offset) {
           // The replica would go offline after every start. Instead it fetches the whole segment again.
           self.partition.events.record(.readFailed(self.partition.topicPartition, corruption.baseOffset, cause: corruption.cause))
           try log.giveUpRecords(from: corruption.baseOffset, now: now)

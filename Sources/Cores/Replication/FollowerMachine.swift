@@ -150,7 +150,7 @@ public struct FollowerMachine: Sendable {
   /// Producers wait for this replica.
   var isInSync = false
   /// In the ISR or the ELR. The controller relies on its log end offset.
-  var isElectable = false
+  public private(set) var isElectable: Bool = false
   var cutCause = ReplicationEvent.TruncationCause.beyondLeaderEnd
   #if APUS_MUTANTS
     public var mutant: Mutant?

@@ -18,8 +18,6 @@ extension Partition {
       // A new replica may be in a consumer's rack.
       state.watchers.invalidate()
       state.repairTargets = image.repairReason == nil ? [] : image.addingReplicas
-      state.followerWriter.isElectable =
-        registration.inSyncReplicas.contains(self.node) || registration.eligibleLeaderReplicas.contains(self.node)
       state.replica.noteReplicas(areAllInSync: image.assignedReplicas.allSatisfy { image.inSyncReplicas.contains($0) })
       // A log whose disk failed neither leads nor follows, but knows who leads instead.
       if state.hasFailed {

@@ -28,8 +28,6 @@ struct FollowerLogWriter: Sendable {
   /// Stored in `Partition.State`, under the partition lock.
   struct State: Sendable {
     fileprivate var deferredAppend: DeferredAppendSlot = DeferredAppendSlot()
-    /// This replica is in the ISR or is an eligible leader, so the controller counts on its committed records.
-    var isElectable: Bool = true
   }
 
   private let partition: Partition
@@ -203,7 +201,7 @@ struct FollowerLogWriter: Sendable {
   private func cut() {
     var (followsLoss, isElectable): (Bool, Bool) = (false, true)
     self.partition.withDetachedLog { state -> LogCut? in
-      isElectable = state.followerWriter.isElectable
+      isElectable = state.replica.follower?.isElectable ?? true
       followsLoss = state.replica.follower?.uncleanLeaderEpoch ?? .unknown > Partition.lastEpoch(state.log)
       return state.log.state == .online ? state.replica.takeCut() : nil
     } work: { cut, log throws(StorageError) in

@@ -24,6 +24,8 @@ REGRESSIONS = [
     (9324161, "--seconds 45 --roles separate --faults all --load varied --conditions log-dirs,racks,retention,share-groups"),
     # A follower went offline when it had to truncate into a corrupt sealed segment.
     (77169, "--seconds 45 --roles separate --faults all --load varied --conditions log-dirs,racks"),
+    # Retention deleted a segment early, after its indexes were rebuilt while it was unreadable.
+    (9327391, "--nodes 3 --seconds 26 --faults all --load varied --conditions log-dirs,retention,tokens"),
     # A simulated registry kept its memory when it moved to another site.
     (9323917, "--nodes 3 --seconds 20 --faults all --load recovery"),
     # A stopping broker loaded a share partition again, without its locks.

@@ -33,6 +33,15 @@ public enum RetentionRule {
     public var rollsActiveSegment: Bool
   }
 
+  /// The largest timestamp to assume for a segment with unreadable batches. Another replica may still have them, and would follow this
+  /// one's log start offset.
+  ///
+  /// - Parameter isTailReadable: otherwise no later batch shows how far the producers' clocks were ahead, and the default of
+  ///   `message.timestamp.after.max.ms` is assumed.
+  public static func assumedLargestTimestamp(readable: Timestamp, writeTime: Timestamp, isTailReadable: Bool) -> Timestamp {
+    max(readable, Timestamp(writeTime.rawValue + (isTailReadable ? 0 : 3_600_000)))
+  }
+
   /// - Parameter segments: all segments in order, the active one last.
   /// - Parameter highWatermark: nothing at or above it goes, for it could still be undone.
   public static func decide(

@@ -63,6 +63,8 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case forgetsMarkers
   /// Retention deletes records a second before `retention.ms` allows it.
   case expiresRecordsEarly
+  /// A rebuilt time index lacks the timestamps of unreadable batches, so retention deletes them early.
+  case forgetsUnreadableTimes
   /// A broker does not report the log directories of its replicas to the controller.
   case hidesReplicaDirectories
   /// A node starts without comparing its log directories with those that it had.

@@ -316,7 +316,8 @@ struct LocalSegments: Sendable {
       return try lookUp(&self.all[index])
     } catch {
       guard let (path, reason) = error.damage, path != self.all[index].log.path else { throw error }
-      try self.all[index].rebuildIndexes(interval: self.config.indexIntervalBytes)
+      try self.all[index].rebuildIndexes(interval: self.config.indexIntervalBytes, forgetsTimes: self.store.makes(.forgetsUnreadableTimes))
+      if index < self.activeIndex { self.all[index].noteTime() }
       self.report(.indexRebuilt(path: path, reason: reason))
       return try lookUp(&self.all[index])
     }
@@ -344,6 +345,7 @@ struct LocalSegments: Sendable {
       var largest = Timestamp.none
       if withTimestamps, self.all[index].byteCount > 0 {
         largest = try self.maxTimestamp(in: index).timestamp
+        if self.all[index].mayLackTimes { largest = self.all[index].assumedLargestTimestamp() }
         if largest.rawValue < 0 { largest = self.all[index].lastTouched }
       }
       summaries.append(
@@ -364,7 +366,7 @@ struct LocalSegments: Sendable {
         // The copy may have reopened files that the log no longer has.
         segment.release()
         isCurrent = false
-      } else if isCurrent, keepsTimes, index < self.activeIndex, segment.knowsTimes, !self.all[index].knowsTimes {
+      } else if isCurrent, keepsTimes, index < self.activeIndex, segment.knowsTimes, !segment.mayLackTimes, !self.all[index].knowsTimes {
         self.all[index].resetTimes(segment.pacing)
       }
     }

@@ -139,6 +139,7 @@ struct SegmentScanner {
           behind: position, within: possible, expectedBy: max(syncedEnd, gapsEnd), of: file, end: segment.byteCount)
         scan.resume(at: next?.position ?? segment.byteCount, nextOffset: next?.header.baseOffset ?? syncedEnd)
         segment.trustedFrom = scan.validEnd
+        segment.mayLackTimes = true
         report.notices.append(
           .syncedDataDamaged(path: segment.log.path, position: position, offsets: offset..<scan.nextOffset, defect: defect))
         // For those who read on from here.

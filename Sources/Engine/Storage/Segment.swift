@@ -41,6 +41,8 @@ struct Segment: Sendable {
   /// Index pacing and youngest timestamp; for the active segment always true, for others when `knowsTimes`.
   var pacing = IndexPacing()
   var knowsTimes: Bool
+  /// Some batches were unreadable, so `pacing` may lack the largest timestamp.
+  var mayLackTimes: Bool = false
   /// The timestamp of the time index's last entry; true when `knowsTimes`.
   private var lastIndexedTimestamp = Timestamp.none
   /// The maximum timestamp of the first batch; nil until it is read.
@@ -229,14 +231,18 @@ struct Segment: Sendable {
     self.offsetIndex.reset()
     self.timeIndex.reset()
     self.resetTimes()
+    self.mayLackTimes = false
   }
 
   /// Makes the indexes anew from the batches' headers, but for those that are damaged.
-  mutating func rebuildIndexes(interval: Int) throws(StorageError) {
+  ///
+  /// - Parameter forgetsTimes: a deliberate bug.
+  mutating func rebuildIndexes(interval: Int, forgetsTimes: Bool) throws(StorageError) {
     var new = self
     new.resetIndexes()
     var batches = try SurvivingBatches(of: self)
     while let (header, position) = try batches.next(of: &self) { new.note(header, at: position, interval: interval) }
+    if batches.hasPassedDamage, !forgetsTimes { new.keepLargestTimestamp(of: &self) }
     self = new
   }
 
@@ -263,6 +269,9 @@ struct Segment: Sendable {
       (pacing.maxTimestamp, pacing.offsetOfMaxTimestamp) = (time.timestamp, time.offset)
     }
     self.resetTimes(pacing)
+    // It stays set if a read below fails.
+    let lackedTimes: Bool = self.mayLackTimes
+    self.mayLackTimes = true
     let last = try self.offsetIndex.last()
     var cursor = try self.cursor(from: last?.position ?? 0)
     if let last {
@@ -276,6 +285,7 @@ struct Segment: Sendable {
         byteCount: header.totalByteCount, lastOffset: header.lastOffset, maxTimestamp: header.maxTimestamp, interval: .max)
       nextOffset = header.nextOffset
     }
+    self.mayLackTimes = lackedTimes
     return nextOffset
   }
 

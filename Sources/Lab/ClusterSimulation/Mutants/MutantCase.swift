@@ -85,6 +85,9 @@
       MutantCase("actsOnMetadataBackwards", 258..<260, nodes: 5, seconds: 60, faults: [.kill, .reassign, .slowOpening]),
       MutantCase("expiresRecordsEarly", 1..<7, seconds: 25, faults: [], load: .varied, conditions: Conditions([.retention]), quick: true),
       MutantCase(
+        "forgetsUnreadableTimes", 9_327_391..<9_327_791, seconds: 26, faults: Set(FaultKind.allCases), load: .varied,
+        conditions: Conditions([.logDirectories, .retention, .tokens])),
+      MutantCase(
         "hidesReplicaDirectories", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.logDirectories]), quick: true),
       // Operators' mistakes.
       MutantCase(

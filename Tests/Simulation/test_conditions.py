@@ -26,6 +26,8 @@ REGRESSIONS = [
     (77169, "--seconds 45 --roles separate --faults all --load varied --conditions log-dirs,racks"),
     # Retention deleted a segment early, after its indexes were rebuilt while it was unreadable.
     (9327391, "--nodes 3 --seconds 26 --faults all --load varied --conditions log-dirs,retention,tokens"),
+    # No leader was elected after a power loss, because a replica had missed a resync.
+    (9328147, "--nodes 3 --seconds 24 --faults all --load recovery"),
     # A simulated registry kept its memory when it moved to another site.
     (9323917, "--nodes 3 --seconds 20 --faults all --load recovery"),
     # A stopping broker loaded a share partition again, without its locks.
@@ -83,7 +85,11 @@ REGRESSIONS = [
     (9321006, "--seconds 75 --load varied --faults all --conditions racks,security,silent-host,tiered-storage"),
 ]
 # The same for bugs that are not fixed.
-UNFIXED = []
+UNFIXED = [
+    # A broker died before it had created a new partition's log, and restarted without one of its volumes. It cannot tell that the log
+    # never existed, so it waits for `apus storage give-up` after the volume is back.
+    (9330465, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,share-groups"),
+]
 
 
 def sim(options):

@@ -51,6 +51,7 @@ import Testing
       if let holds = RackWorld.promises[mutant] { return #expect(try !holds(mutant)) }
       if mutant == .followsPromotedAcls { return #expect(try MirrorScopeTests.copiesAcl(onTopicIn: .promoted, mutant: mutant)) }
       if mutant == .resyncsUnsavedTable { return #expect(try MirrorResyncTests.accepts([.resync], policy: "compact", mutant: mutant)) }
+      if mutant == .awaitsResyncedRecords { return #expect(try MirrorResyncTests.leader(afterResyncIn: 5, mutant: mutant) == nil) }
       if mutant == .promotesUncheckedGroups { return #expect(try MirrorResyncTests.accepts([.resync, .promote], mutant: mutant)) }
       if PlacementTests.mutants.contains(mutant) { return #expect(PlacementTests.finds(mutant)) }
       let live = GrowthModelTests.mutants.contains(mutant) ? GrowthModelTests.live : Self.live

@@ -37,6 +37,37 @@ import Testing
     #expect(try Self.accepts([.resync], policy: policy, isPrepared: true))
   }
 
+  /// All replicas return from a power loss. Broker 3 has a longer log of epoch 4, and knows that it was committed.
+  static func leader(afterResyncIn epoch: Int32, mutant: ControllerMutant? = nil) throws -> NodeID? {
+    var (harness, epochs) = try BrokerLifecycleTests().cluster(3)
+    let id = try harness.createTopic("t", [1, 2, 3], minInSync: 2)
+    var mirrored = MirroredTopic(topicID: id.topicID, linkID: .zero, sourceTopicID: .zero)
+    mirrored[id.partition].truncationEpoch = LeaderEpoch(epoch)
+    harness.commit([.mirror(.topic(mirrored))])
+    harness.outlive()
+    for node in [1, 2, 3] as [Int32] { try harness.fence(node) }
+    for node in [1, 2, 3] as [Int32] {
+      var registration = MachineHarness.registration(node, incarnation: 2)
+      registration.syncedEpoch = epochs[node]!
+      try harness.run(registration)
+      try harness.unfence(node)
+    }
+    let ends = ([(1, 5, 80), (2, 5, 70), (3, 4, 187)] as [(Int32, Int32, Int64)]).map { node, epoch, end in
+      UncleanElections.LogEnd(
+        NodeID(node), leaderEpoch: LeaderEpoch(epoch), endOffset: Offset(end), highWatermark: Offset(end),
+        committedEpoch: LeaderEpoch(epoch))
+    }
+    harness.machine.mutant = mutant
+    let partitionEpoch = try #require(harness.image.partition(id)).partitionEpoch
+    return try? harness.run(ElectUncleanLeader(id, partitionEpoch: partitionEpoch, logEnds: ends))
+  }
+
+  @Test func onlyRecordsCommittedSinceAResyncHoldUpAnElection() throws {
+    #expect(try Self.leader(afterResyncIn: 5) == NodeID(1))
+    #expect(try Self.leader(afterResyncIn: 4) == nil)
+    #expect(try Self.leader(afterResyncIn: -1) == nil)
+  }
+
   @Test func groupsMustBeCheckedUntilAResyncHasCaughtUp() throws {
     #expect(try Self.accepts([.promote]))
     #expect(try !Self.accepts([.resync, .report(.copying), .promote]))

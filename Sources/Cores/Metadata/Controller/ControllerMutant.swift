@@ -36,6 +36,7 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case removesValidTokens
   case followsPromotedAcls
   case resyncsUnsavedTable
+  case awaitsResyncedRecords
   case promotesUncheckedGroups
   case unfencesWithoutAddress
   case keepsLostHeir

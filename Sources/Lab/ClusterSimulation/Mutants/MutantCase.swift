@@ -145,6 +145,7 @@
       MutantCase("hidesMissingValues", 15..<120, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("truncatesCompactedCopy", 15..<120, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("resyncsUnsavedTable", 15..<120, nodes: 1, seconds: 20, faults: [], load: .recovery),
+      MutantCase("awaitsResyncedRecords", 9_328_147..<9_328_247, seconds: 24, faults: Set(FaultKind.allCases), load: .recovery),
       MutantCase("skipsAddedPartitions", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("dropsSourceDefaults", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("promotesOverOldMembers", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),

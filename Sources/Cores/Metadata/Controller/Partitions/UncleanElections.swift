@@ -184,7 +184,7 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
       throw ApiError(.eligibleLeadersNotAvailable, "The previous leader may still be active.")
     }
     guard var plan = planner.plan(self.partition, .election) else { throw ApiError(.unknownTopicOrPartition) }
-    if let chosen = self.confirmed(plan) {
+    if let chosen = self.confirmed(plan, state) {
       // After a recovery, the longest log can be on a replica that left the ELR when it restarted.
       plan.election = partition.eligibleLeaderReplicas.contains(chosen) ? .compared(chosen) : .unclean(chosen)
     } else if self.isForced || planner.rules(self.partition.topicID)?.allowsUnclean == true {
@@ -200,7 +200,7 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
   /// was to be misled.
   ///
   /// That a witness's log ends later proves nothing: records of an earlier epoch can be committed over it (figure 8 of the Raft paper).
-  private func confirmed(_ plan: PartitionPlan) -> NodeID? {
+  private func confirmed(_ plan: PartitionPlan, _ state: ControllerMachine) -> NodeID? {
     let ends = plan.assignedReplicas.filter(plan.mayLead).compactMap { replica in self.logEnds.first { $0.replica == replica } }
     let awaited: [NodeID] = plan.partition.awaitedReplicas
     guard awaited.allSatisfy({ node in ends.contains { $0.replica == node && $0.endOffset != .unknown } }) else { return nil }
@@ -215,9 +215,12 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
       best = end
     }
     guard let best else { return nil }
+    let resyncEpoch: LeaderEpoch = state.image.mirrors[self.partition.topicID]?[self.partition.partition].truncationEpoch ?? .unknown
+    var lossEpoch: LeaderEpoch = plan.partition.uncleanLeaderEpoch
+    if !mutates(state.mutant, .awaitsResyncedRecords) { lossEpoch = max(lossEpoch, resyncEpoch) }
     let isWhole = ends.allSatisfy { end in
-      // What was given up with an unclean election counts no more. An emptied log has no epoch, and its end all the same.
-      end.committedEpoch < plan.partition.uncleanLeaderEpoch
+      // What was given up with an unclean election or a resync counts no more. An emptied log has no epoch, and its end all the same.
+      end.committedEpoch < lossEpoch
         || end.highWatermark <= best.endOffset && (end.committedEpoch <= best.leaderEpoch || best.leaderEpoch == .unknown)
     }
     return isWhole ? best.replica : nil

@@ -28,6 +28,8 @@ REGRESSIONS = [
     (9327391, "--nodes 3 --seconds 26 --faults all --load varied --conditions log-dirs,retention,tokens"),
     # No leader was elected after a power loss, because a replica had missed a resync.
     (9328147, "--nodes 3 --seconds 24 --faults all --load recovery"),
+    # A new controller moved the address of a starting broker that still had a lease.
+    (9330748, "--seconds 75 --faults all --load varied --conditions floating-addresses,log-dirs,retention,share-groups,tiered-storage"),
     # A simulated registry kept its memory when it moved to another site.
     (9323917, "--nodes 3 --seconds 20 --faults all --load recovery"),
     # A stopping broker loaded a share partition again, without its locks.

@@ -75,6 +75,23 @@ struct AddressPlacementTests {
     #expect(cluster.harness.machine.catchUpOffset(of: NodeID(1)) == cluster.harness.image.offset)
   }
 
+  /// Broker 1 is starting and holds its address when the controller changes. It is not heard of again.
+  static func placesAfterNewController(_ mutant: ControllerMutant?) throws -> [String] {
+    var cluster = try Cluster(mutant)
+    try cluster.beat(1, stops: true)
+    cluster.harness.outlive(2, 3, 4)
+    try cluster.register(1, "10.0.0.1/24", incarnation: 2)
+    try cluster.beat(1, isLoading: true)
+    cluster.harness.activate()
+    let first = try cluster.beat(3)
+    for _ in 0..<2 { cluster.harness.outlive(2, 3, 4) }
+    return [first, try cluster.beat(3)]
+  }
+
+  @Test func aNewControllerWaitsForTheLeaseOfAStartingBroker() throws {
+    #expect(try Self.placesAfterNewController(nil) == ["1 held", "4 assigned"])
+  }
+
   @Test func twoBrokersCannotShareOne() throws {
     var cluster = try Cluster()
     #expect(throws: ApiError.self) { try cluster.register(5, "10.0.0.1/16") }

@@ -50,6 +50,7 @@ import Testing
       if AddressPlacementTests.mutants.contains(mutant) { return #expect(try AddressPlacementTests.finds(mutant)) }
       if let holds = RackWorld.promises[mutant] { return #expect(try !holds(mutant)) }
       if mutant == .followsPromotedAcls { return #expect(try MirrorScopeTests.copiesAcl(onTopicIn: .promoted, mutant: mutant)) }
+      if mutant == .forgetsAddressLeases { return #expect(try AddressPlacementTests.placesAfterNewController(mutant)[0] == "4 assigned") }
       if mutant == .resyncsUnsavedTable { return #expect(try MirrorResyncTests.accepts([.resync], policy: "compact", mutant: mutant)) }
       if mutant == .awaitsResyncedRecords { return #expect(try MirrorResyncTests.leader(afterResyncIn: 5, mutant: mutant) == nil) }
       if mutant == .promotesUncheckedGroups { return #expect(try MirrorResyncTests.accepts([.resync, .promote], mutant: mutant)) }

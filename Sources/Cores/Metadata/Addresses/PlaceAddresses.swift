@@ -16,7 +16,7 @@ public struct PlaceAddresses: ControllerRequest {
   public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<Void> {
     let isCaughtUp: Bool = self.heartbeat.metadataOffset >= state.catchUpOffset(of: self.heartbeat.nodeID)
     let records: [MetadataChange] = self.records(state.image, isCaughtUp: isCaughtUp, mutant: state.mutant) {
-      state.sessions.isLive($0.nodeID, $0.epoch)
+      state.sessions.mayHoldLease($0.nodeID, $0.epoch)
     }
     return Decision(records, (), isDivisible: true)
   }

@@ -40,6 +40,7 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case promotesUncheckedGroups
   case unfencesWithoutAddress
   case keepsLostHeir
+  case forgetsAddressLeases
   case returnsUnreleasedAddress
   case eligibleIgnoresRacks
   case failoverIgnoresRacks

@@ -133,6 +133,9 @@
       MutantCase("skipsNonASCIIGroups", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("unfencesWithoutAddress", 0..<20, faults: [.kill], conditions: Self.floating),
       MutantCase("keepsLostHeir", 1..<20, nodes: 5, seconds: 20, faults: [], conditions: Self.floating),
+      MutantCase(
+        "forgetsAddressLeases", 9_330_748..<9_331_148, seconds: 75, faults: Set(FaultKind.allCases), load: .varied,
+        conditions: Conditions([.floatingAddresses, .logDirectories, .retention, .shareGroups, .tieredStorage])),
       MutantCase("returnsUnreleasedAddress", 0..<40, faults: [.kill], conditions: Self.floating),
       MutantCase("releasesAddressDuringMove", 0..<40, faults: [.kill], conditions: Self.floating),
       MutantCase("holdsAddressWithoutLease", 0..<40, faults: [.isolate], conditions: Self.floating),

@@ -61,6 +61,8 @@ public struct BrokerSessions: Sendable, Equatable {
     var isKafka: Bool = false
     /// Where the session ends; nil if the broker was not heard of since this controller became active, and is fenced.
     var end: Instant?
+    /// Until when a broker that was starting at the activation may hold a lease from the former controller.
+    var inheritedLeaseEnd: Instant = .origin
     /// The last metadata offset it named.
     var metadataOffset = Offset.unknown
     /// Its log directories that have no room for more records, by its last heartbeat.
@@ -170,6 +172,11 @@ public struct BrokerSessions: Sendable, Equatable {
   public func isLive(_ id: NodeID, _ epoch: BrokerEpoch) -> Bool {
     guard let contact = self.contacts[id], contact.epoch == epoch, !contact.isDead, let end = contact.end else { return false }
     return self.now < end
+  }
+
+  /// Whether the broker may still take its floating address. A fenced broker has a lease for that too.
+  func mayHoldLease(_ id: NodeID, _ epoch: BrokerEpoch) -> Bool {
+    self.isLive(id, epoch) || self.contacts[id].map { $0.epoch == epoch && self.now < $0.inheritedLeaseEnd } == true
   }
 
   /// A session can end while its last heartbeat waits to be decided. If that unfenced the broker, nothing would fence it again.
@@ -297,6 +304,8 @@ public struct BrokerSessions: Sendable, Equatable {
         if broker.incarnationID != self.own { contact.end = self.end(of: contact) + self.rule.deposedMax }
         contact.aliveSince = self.now
         contact.isAwaited = afterStop && !mutates(self.mutant, .stoppedClusterIsFencedInTurn) || self.partlyFenced.contains(broker.nodeID)
+      } else if !broker.isInControlledShutdown, !mutates(self.mutant, .forgetsAddressLeases) {
+        contact.inheritedLeaseEnd = self.now + self.timeout(isKafka: broker.isKafka) + self.rule.deposedMax
       }
       self.contacts[broker.nodeID] = contact
     }

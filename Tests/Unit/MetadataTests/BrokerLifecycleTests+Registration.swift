@@ -107,14 +107,7 @@ extension BrokerLifecycleTests {
   @Test func aReplicaWithoutItsLogHoldsUpNoComparison() throws {
     var (harness, epochs) = try self.cluster(3)
     let id = try harness.createTopic("t", [1, 2, 3], minInSync: 2)
-    harness.outlive()
-    for node in [1, 2, 3] as [Int32] { try harness.fence(node) }
-    for node in [1, 2, 3] as [Int32] {
-      var registration = MachineHarness.registration(node, incarnation: 2)
-      registration.syncedEpoch = epochs[node]!
-      try harness.run(registration)
-      try harness.unfence(node)
-    }
+    try harness.losePower(syncedEpochs: epochs)
     let before = try #require(harness.image.partition(id))
     #expect(!before.hasLeader && before.unconfirmedReplicas.count == 3)
     let ends = [1, 2].map { UncleanElections.LogEnd(NodeID($0), leaderEpoch: LeaderEpoch(0), endOffset: Offset(9)) }

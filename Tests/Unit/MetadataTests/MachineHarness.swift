@@ -76,6 +76,19 @@ struct MachineHarness {
     _ = self.session(.timeAdvanced)
   }
 
+  /// All brokers stop uncleanly at once, and return with synced logs.
+  mutating func losePower(syncedEpochs: [Int32: BrokerEpoch]) throws {
+    self.outlive()
+    let nodes = syncedEpochs.keys.sorted()
+    for node in nodes { try self.fence(node) }
+    for node in nodes {
+      var registration = Self.registration(node, incarnation: 2)
+      registration.syncedEpoch = syncedEpochs[node]!
+      try self.run(registration)
+      try self.unfence(node)
+    }
+  }
+
   mutating func activate() { _ = self.session(.activated(self.image.brokers)) }
 
   /// Heard of and decided, as the driver does. The broker has read everything unless told otherwise.

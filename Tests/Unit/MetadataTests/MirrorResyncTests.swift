@@ -44,14 +44,7 @@ import Testing
     var mirrored = MirroredTopic(topicID: id.topicID, linkID: .zero, sourceTopicID: .zero)
     mirrored[id.partition].truncationEpoch = LeaderEpoch(epoch)
     harness.commit([.mirror(.topic(mirrored))])
-    harness.outlive()
-    for node in [1, 2, 3] as [Int32] { try harness.fence(node) }
-    for node in [1, 2, 3] as [Int32] {
-      var registration = MachineHarness.registration(node, incarnation: 2)
-      registration.syncedEpoch = epochs[node]!
-      try harness.run(registration)
-      try harness.unfence(node)
-    }
+    try harness.losePower(syncedEpochs: epochs)
     let ends = ([(1, 5, 80), (2, 5, 70), (3, 4, 187)] as [(Int32, Int32, Int64)]).map { node, epoch, end in
       UncleanElections.LogEnd(
         NodeID(node), leaderEpoch: LeaderEpoch(epoch), endOffset: Offset(end), highWatermark: Offset(end),

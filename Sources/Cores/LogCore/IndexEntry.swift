@@ -51,6 +51,11 @@ public struct TimeIndexEntry: IndexEntry {
 
   public init(timestamp: Timestamp, offset: Offset) { (self.timestamp, self.offset) = (timestamp, offset) }
 
+  /// The first entry of an index that lacks unreadable batches. It lies before every record, so no look-up is misled by it.
+  public static func incompleteMark(baseOffset: Offset) -> TimeIndexEntry {
+    TimeIndexEntry(timestamp: .none, offset: Offset(baseOffset.rawValue - 1))
+  }
+
   public func encode(baseOffset: Offset, into bytes: inout [UInt8]) {
     bytes.append(bigEndian: self.timestamp.rawValue)
     bytes.append(bigEndian: Int32(truncatingIfNeeded: self.offset - baseOffset))

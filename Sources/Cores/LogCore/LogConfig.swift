@@ -17,6 +17,8 @@ public struct LogConfig: Hashable, Sendable {
   public var retentionAge: Duration?
   /// `retention.from.arrival`.
   public var retainsFromArrival: Bool = false
+  /// `message.timestamp.after.max.ms`.
+  public var timestampAfterMaxMs: Int64 = 3_600_000
   /// Of a compacted log (`cleanup.policy` has `compact`); nil: every record stays until it is deleted.
   public var compaction: CompactionConfig?
   /// How closed segments are compressed; nil: they are not (`segment.compression`).

@@ -35,11 +35,9 @@ public enum RetentionRule {
 
   /// The largest timestamp to assume for a segment with unreadable batches. Another replica may still have them, and would follow this
   /// one's log start offset.
-  ///
-  /// - Parameter isTailReadable: otherwise no later batch shows how far the producers' clocks were ahead, and the default of
-  ///   `message.timestamp.after.max.ms` is assumed.
-  public static func assumedLargestTimestamp(readable: Timestamp, writeTime: Timestamp, isTailReadable: Bool) -> Timestamp {
-    max(readable, Timestamp(writeTime.rawValue + (isTailReadable ? 0 : 3_600_000)))
+  public static func assumedLargestTimestamp(readable: Timestamp, writeTime: Timestamp, config: LogConfig) -> Timestamp {
+    let (latest, overflows): (Int64, Bool) = writeTime.rawValue.addingReportingOverflow(config.timestampAfterMaxMs)
+    return max(readable, Timestamp(overflows ? .max : latest))
   }
 
   /// - Parameter segments: all segments in order, the active one last.

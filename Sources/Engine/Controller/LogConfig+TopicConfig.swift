@@ -20,6 +20,7 @@ extension LogConfig {
       sealing: config.sealsSegments ? SealingConfig(config) : nil, fileDeleteDelay: config.fileDeleteDelay,
       producerIDExpiration: producerIDExpiration, holdsUnsyncedFiles: config.flushPolicy == .fsync)
     self.retainsFromArrival = config.retainsFromArrival
+    self.timestampAfterMaxMs = config.timestampAfterMax.exactMilliseconds
     if self.retentionAge == config.mirroring?.sourceRetention { self.retentionAge = nil }
     if self.retentionBytes == config.mirroring?.sourceRetentionBytes { self.retentionBytes = nil }
     self.deletesRemoteLog = !config.isTiered && config.deletesRemoteOnDisable

@@ -345,7 +345,7 @@ struct LocalSegments: Sendable {
       var largest = Timestamp.none
       if withTimestamps, self.all[index].byteCount > 0 {
         largest = try self.maxTimestamp(in: index).timestamp
-        if self.all[index].mayLackTimes { largest = self.all[index].assumedLargestTimestamp() }
+        if self.all[index].mayLackTimes { largest = self.all[index].assumedLargestTimestamp(self.config) }
         if largest.rawValue < 0 { largest = self.all[index].lastTouched }
       }
       summaries.append(
@@ -435,6 +435,8 @@ struct LocalSegments: Sendable {
   mutating func replaceIndexes(of index: Int, from rebuilt: Segment) throws(StorageError) {
     self.all[index].offsetIndex = rebuilt.offsetIndex
     self.all[index].timeIndex = rebuilt.timeIndex
+    self.all[index].resetTimes(rebuilt.pacing)
+    self.all[index].mayLackTimes = false
     try onDisk { () throws(DiskError) in
       try self.all[index].offsetIndex.write(evenIfEmpty: true)
       try self.all[index].timeIndex.write(evenIfEmpty: true)

@@ -139,7 +139,7 @@ struct SegmentScanner {
           behind: position, within: possible, expectedBy: max(syncedEnd, gapsEnd), of: file, end: segment.byteCount)
         scan.resume(at: next?.position ?? segment.byteCount, nextOffset: next?.header.baseOffset ?? syncedEnd)
         segment.trustedFrom = scan.validEnd
-        segment.mayLackTimes = true
+        try segment.markTimeIndex()
         report.notices.append(
           .syncedDataDamaged(path: segment.log.path, position: position, offsets: offset..<scan.nextOffset, defect: defect))
         // For those who read on from here.
@@ -180,13 +180,14 @@ struct SegmentScanner {
         throw StorageError.corrupt(path: segment.offsetIndex.slot.path, position: 0, reason: "its entries are out of order")
       }
       let last = try segment.offsetIndex.last()
-      try segment.timeIndex.truncate { last != nil && $0.offset <= last!.offset }
+      try segment.truncateTimeIndex(after: last)
       guard try segment.timeIndex.isAscending() else {
         throw StorageError.corrupt(path: segment.timeIndex.slot.path, position: 0, reason: "its entries are out of order")
       }
       var pacing = IndexPacing()
       if let time = try segment.timeIndex.last() { (pacing.maxTimestamp, pacing.offsetOfMaxTimestamp) = (time.timestamp, time.offset) }
       segment.resetTimes(pacing)
+      segment.mayLackTimes = try segment.isTimeIndexMarked()
       guard let last else { return fromStart }
       var cursor = try segment.cursor(from: last.position)
       // The first batch has no entry; zeros, which a loss of power leaves, would pass for one.

@@ -241,8 +241,14 @@ struct Segment: Sendable {
     var new = self
     new.resetIndexes()
     var batches = try SurvivingBatches(of: self)
-    while let (header, position) = try batches.next(of: &self) { new.note(header, at: position, interval: interval) }
-    if batches.hasPassedDamage, !forgetsTimes { new.keepLargestTimestamp(of: &self) }
+    // A header's timestamp can be corrupt too. The frames of a sealed segment have checksums of their own.
+    let checksBatches: Bool = self.sealed == nil && (self.mayLackTimes || !self.knowsTimes)
+    var isIntact: Bool = true
+    while let (header, position) = try batches.next(of: &self) {
+      new.note(header, at: position, interval: interval)
+      if checksBatches, isIntact { isIntact = self.hasIntactBatch(header, at: position) }
+    }
+    if batches.hasPassedDamage || !isIntact, !forgetsTimes { try new.keepLargestTimestamp(of: &self) }
     self = new
   }
 
@@ -264,13 +270,13 @@ struct Segment: Sendable {
   mutating func readTail() throws(StorageError) -> Offset {
     var nextOffset = self.baseOffset
     var pacing = IndexPacing()
-    if let time = try self.timeIndex.last() {
+    let isMarked: Bool = try self.isTimeIndexMarked()
+    if let time = try self.timeIndex.last(), time != .incompleteMark(baseOffset: self.baseOffset) {
       guard time.offset >= self.baseOffset else { throw self.corruptIndex("its last entry is out of range") }
       (pacing.maxTimestamp, pacing.offsetOfMaxTimestamp) = (time.timestamp, time.offset)
     }
     self.resetTimes(pacing)
     // It stays set if a read below fails.
-    let lackedTimes: Bool = self.mayLackTimes
     self.mayLackTimes = true
     let last = try self.offsetIndex.last()
     var cursor = try self.cursor(from: last?.position ?? 0)
@@ -285,7 +291,7 @@ struct Segment: Sendable {
         byteCount: header.totalByteCount, lastOffset: header.lastOffset, maxTimestamp: header.maxTimestamp, interval: .max)
       nextOffset = header.nextOffset
     }
-    self.mayLackTimes = lackedTimes
+    self.mayLackTimes = isMarked
     return nextOffset
   }
 
@@ -296,7 +302,7 @@ struct Segment: Sendable {
     if let last, last.position > 0, try self.header(at: last.position) == nil {
       throw self.corruptIndex("its last entry does not point to a batch")
     }
-    try self.timeIndex.truncate { last != nil && $0.offset <= last!.offset }
+    try self.truncateTimeIndex(after: last)
     return try self.readTail()
   }
 

@@ -1,3 +1,4 @@
+import Compression
 import Environment
 import LogCore
 import Model
@@ -28,10 +29,16 @@ import VirtualWorld
     return try faulty.log.beginRetention(highWatermark: Offset(50), now: Timestamp(now)) != nil
   }
 
-  private func restart(_ faulty: inout FaultyLog, at now: Int64) throws {
+  private func restart(_ faulty: inout FaultyLog, at now: Int64, _ config: LogConfig = Self.config) throws {
     faulty.store = try FaultyLog.directory(faulty.disk)
     (faulty.log, faulty.report) = try PartitionLog.open(
-      in: faulty.store, topicPartition: faulty.partition, config: Self.config, now: Timestamp(now))
+      in: faulty.store, topicPartition: faulty.partition, config: config, now: Timestamp(now))
+  }
+
+  private func scrub(_ faulty: inout FaultyLog) throws {
+    let scrub = try #require(try faulty.log.beginScrub(from: .zero, now: Timestamp(5_000)))
+    while case .working = try scrub.step(byteCount: 1 << 20) {}
+    try faulty.log.endScrub(scrub)
   }
 
   private func lookUpOffset(_ faulty: inout FaultyLog) {
@@ -73,6 +80,44 @@ import VirtualWorld
       #expect(try self.deletes(&faulty, at: 3_615_001))
       try faulty.closeCleanly()
     }
+  }
+
+  /// The bytes are the magic, a byte of the largest timestamp and a byte of a record.
+  @Test(arguments: [16, 41, 80], [false, true]) func aCorruptBatchInTheMiddleAcrossRestarts(corruptByte: Int, crashes: Bool) throws {
+    var (faulty, position) = try self.closedSegment(newest: 20)
+    try faulty.store.writeCheckpoints()
+    if crashes { faulty.disk.killProcess() } else { try faulty.closeCleanly() }
+    faulty.disk.corrupt(faulty.path(FaultyLog.segment), at: position + corruptByte)
+    try faulty.disk.removeFile(faulty.path(Self.timeIndex))
+    for _ in 0..<3 {
+      try self.restart(&faulty, at: 5_000)
+      #expect(faulty.log.logEndOffset == Offset(50))
+      #expect(try !self.deletes(&faulty, at: 3_615_000))
+      try faulty.closeCleanly()
+    }
+    try self.restart(&faulty, at: 5_000)
+    #expect(try faulty.log.offset(forTimestamp: Timestamp(1_000), upTo: Offset(50), using: .init())?.offset == .zero)
+    #expect(try self.deletes(&faulty, at: 3_615_001))
+  }
+
+  @Test func aTopicWithoutALimitOnTimestampsKeepsTheSegmentUntilItIsScrubbedWhole() throws {
+    var (faulty, position) = try self.closedSegment(newest: 20)
+    var config = Self.config
+    config.timestampAfterMaxMs = .max
+    try faulty.closeCleanly()
+    faulty.disk.corrupt(faulty.path(FaultyLog.segment), at: position + 80)
+    try faulty.disk.removeFile(faulty.path(Self.timeIndex))
+    try self.restart(&faulty, at: 5_000, config)
+    try self.scrub(&faulty)
+    #expect(try !self.deletes(&faulty, at: 1 << 60))
+    try faulty.closeCleanly()
+    // The same bits flip back.
+    faulty.disk.corrupt(faulty.path(FaultyLog.segment), at: position + 80)
+    try self.restart(&faulty, at: 5_000, config)
+    #expect(try !self.deletes(&faulty, at: 1 << 60))
+    try self.scrub(&faulty)
+    #expect(try !self.deletes(&faulty, at: 59_000))
+    #expect(try self.deletes(&faulty, at: 59_001))
   }
 
   @Test(arguments: [16, 80]) func aRecoveryThatPassesOverTheLastBatch(corruptByte: Int) throws {

@@ -96,25 +96,6 @@ extension Segment {
     }
   }
 
-  /// After a rebuild of the indexes that skipped batches: one of those may have had the largest timestamp, which `old` may still know.
-  mutating func keepLargestTimestamp(of old: inout Segment) {
-    self.mayLackTimes = old.mayLackTimes || !old.knowsTimes
-    let inMemory: TimeIndexEntry = TimeIndexEntry(timestamp: old.pacing.maxTimestamp, offset: old.pacing.offsetOfMaxTimestamp)
-    let known: TimeIndexEntry? = old.knowsTimes ? inMemory : try? old.timeIndex.last()
-    guard let known, known.offset >= self.baseOffset, known.timestamp > self.pacing.maxTimestamp else { return }
-    // The offsets of a time index never decrease.
-    (self.pacing.maxTimestamp, self.pacing.offsetOfMaxTimestamp) = (known.timestamp, max(known.offset, self.pacing.offsetOfMaxTimestamp))
-    self.noteTime()
-  }
-
-  /// What retention takes for the largest timestamp if `mayLackTimes`. Reads the last headers again, since a read error can pass.
-  func assumedLargestTimestamp() -> Timestamp {
-    var probe: Segment = self
-    let isTailReadable: Bool = (try? probe.readTail()) != nil
-    return RetentionRule.assumedLargestTimestamp(
-      readable: max(self.pacing.maxTimestamp, probe.pacing.maxTimestamp), writeTime: self.lastTouched, isTailReadable: isTailReadable)
-  }
-
   /// Nil if there is no header there.
   func header(at position: Int64) throws(StorageError) -> BatchHeader? {
     do throws(StorageError) {

@@ -35,7 +35,7 @@ release-packages: $(BUILD_FIRST) ## the tarball and the Debian package, in .buil
 release-check: $(BUILD_FIRST) ## test the build that ships: its tarball, its linking, a cluster and the released formats
 	@.ci/setup test
 	BROKER_BINARY=$${BROKER_BINARY:-$$PWD/$(APUS)} $(PYTEST) -m 'not long' Tests/Install/test_{tarball,linked_constants,executables}.py \
-	  Tests/Cluster/test_{cluster,second_release,third_release}.py
+	  Tests/Cluster/test_{cluster,second_release,third_release,fourth_release}.py
 
 release-images: image ## the images as a file for `docker load`, in .build/dist
 	@$(RELEASE_STEP) images

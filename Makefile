@@ -16,7 +16,7 @@ APUS := .build/release/apus
 TEST_LAB := .build/test/apus-lab
 PYTEST := .build/venv/bin/python -m pytest -c Tests/pytest.ini
 # Tests that run make must not inherit the job server.
-PYTEST_ALL := last=$$(.ci/released 6e3d95bb); THIRD_RELEASE_BINARY=$$last MAKEFLAGS= $(PYTEST)
+PYTEST_ALL := last=$$(.ci/released 7a15dc19); FOURTH_RELEASE_BINARY=$$last MAKEFLAGS= $(PYTEST)
 
 # Where the image's binary comes from: `build` compiles it in the image, `prebuilt` takes the release build of this machine.
 BINARY_FROM ?= build
@@ -52,7 +52,7 @@ demo: build-apus ## build, start three nodes, kill one leader, freeze another, a
 test: ## install what the tests need, and run the quick suite
 	@.ci/setup test
 	@$(MAKE) --no-print-directory timed-build-tests
-	@.ci/phase last-release .ci/released 6e3d95bb
+	@.ci/phase last-release .ci/released 7a15dc19
 	@$(MAKE) --no-print-directory --jobs=2 test-processes test-when-idle
 
 test-processes: timed-test-python
@@ -67,8 +67,9 @@ timed-%:
 
 test-long: build ## run every test, with all seeds and the long campaigns; the Python tests use the release build
 	@.ci/setup long
-	old=$$(.ci/released 309f17b); second=$$(.ci/released 4534aab); BROKER_BINARY=$${BROKER_BINARY:-$$PWD/$(APUS)} \
-	  OLD_BROKER_BINARY=$$old SECOND_RELEASE_BINARY=$$second LONG_TESTS=1 $(MAKE) --no-print-directory test
+	old=$$(.ci/released 309f17b); second=$$(.ci/released 4534aab); third=$$(.ci/released 6e3d95bb); \
+	  BROKER_BINARY=$${BROKER_BINARY:-$$PWD/$(APUS)} OLD_BROKER_BINARY=$$old SECOND_RELEASE_BINARY=$$second \
+	  THIRD_RELEASE_BINARY=$$third LONG_TESTS=1 $(MAKE) --no-print-directory test
 
 test-file: ## run the Python tests in FILE, after building only apus
 	$(if $(FILE),,$(error name the tests, as in: make test-file FILE=Tests/Cluster/test_cluster.py))

@@ -19,6 +19,7 @@ from Harness.registry import with_registry
 from Harness.tiering import EARLIEST_LOCAL, LATEST, offset
 from test_librdkafka import admin_for, create, producer_for, read, send
 from test_storage import SOON, alter, wait_until
+from Tests.Mirrors import sites
 from Tests.Schemas.serializers import serde
 from Tests.Shares.share_queue import Queue
 
@@ -213,6 +214,7 @@ def busy_queue(nodes, name, topic_configs, interval):
     assert received == set(range(assert_stored_once(nodes, load, name)))
 
 
+@pytest.mark.long
 @pytest.mark.skipif("THIRD_RELEASE_BINARY" not in os.environ, reason="THIRD_RELEASE_BINARY is not set")
 def test_no_schema_id_is_used_twice_under_a_controller_that_cannot_note_it(tmp_path):
     nodes, ids = Cluster(tmp_path, 2, STEADY | {"default.replication.factor": 1}), set()
@@ -235,20 +237,19 @@ def test_no_schema_id_is_used_twice_under_a_controller_that_cannot_note_it(tmp_p
     assert len(ids) == 2
 
 
-@pytest.mark.skipif("THIRD_RELEASE_BINARY" not in os.environ, reason="THIRD_RELEASE_BINARY is not set")
-@pytest.mark.serial
-@pytest.mark.long_except("first")
-@pytest.mark.parametrize("controller", ["first", "last"])
-def test_tiering_a_queue_and_the_registry_work_through_a_rolling_upgrade(tmp_path, controller):
-    # The load is light, because the old binary is unoptimized. The queue's segments therefore roll by time.
-    orders = []
-    tiered = {"segment.ms": "1000", "remote.storage.enable": "true", "local.retention.bytes": "1"}
-    settings = STEADY | {
-        "remote.log.storage.system.enable": "true", "remote.storage.url": f"file://{tmp_path}/bucket",
+def tiered_cluster_of(release, directory, settings):
+    base = STEADY | {
+        "remote.log.storage.system.enable": "true", "remote.storage.url": f"file://{directory}/bucket",
         "remote.log.manager.task.interval.ms": 500, "share.coordinator.state.topic.num.partitions": 1,
         "log.cleaner.backoff.ms": 500, "log.flush.offset.checkpoint.interval.ms": 1000,
     }
-    nodes = with_registry(cluster_of("THIRD_RELEASE_BINARY", tmp_path, settings))
+    return with_registry(cluster_of(release, directory, base | settings))
+
+
+def upgrade_with_tiering_a_queue_and_the_registry(nodes, controller, at_each_stage=lambda: None):
+    # The load is light, because the old binary is unoptimized. The queue's segments therefore roll by time.
+    orders = []
+    tiered = {"segment.ms": "1000", "remote.storage.enable": "true", "local.retention.bytes": "1"}
 
     def use_features():
         brokers, revision = list(nodes.nodes.values()), len(orders)
@@ -262,6 +263,48 @@ def test_tiering_a_queue_and_the_registry_work_through_a_rolling_upgrade(tmp_pat
         nodes.wait_until(lambda: max(accepted.copy(), default=-1) >= end, "the worker accepts new records")
         nodes.wait_until(lambda: all(offset(node, "jobs", EARLIEST_LOCAL) >= end for node in brokers), "old records are only remote")
         nodes.wait_until(lambda: all(list(node.data.glob("sealed-*/*.log.zst")) for node in brokers), "every node has sealed a segment")
+        at_each_stage()
 
-    with nodes, busy_queue(nodes, "jobs", tiered, interval=0.1) as accepted:
+    with busy_queue(nodes, "jobs", tiered, interval=0.1) as accepted:
         upgrade_under_load(nodes, controller, old.TOPICS["sealed"], interval=0.01, at_each_stage=use_features)
+
+
+@pytest.mark.long
+@pytest.mark.skipif("THIRD_RELEASE_BINARY" not in os.environ, reason="THIRD_RELEASE_BINARY is not set")
+@pytest.mark.serial
+@pytest.mark.parametrize("controller", ["first", "last"])
+def test_tiering_a_queue_and_the_registry_work_through_a_rolling_upgrade(tmp_path, controller):
+    with tiered_cluster_of("THIRD_RELEASE_BINARY", tmp_path, {}) as nodes:
+        upgrade_with_tiering_a_queue_and_the_registry(nodes, controller)
+
+
+@pytest.mark.skipif("FOURTH_RELEASE_BINARY" not in os.environ, reason="FOURTH_RELEASE_BINARY is not set")
+@pytest.mark.serial
+@pytest.mark.long_except("first")
+@pytest.mark.parametrize("controller", ["first", "last"])
+def test_racks_and_both_flush_policies_work_through_a_rolling_upgrade(tmp_path, controller):
+    racks = {1: "a", 2: "b", 3: "c"}
+    nodes = tiered_cluster_of("FOURTH_RELEASE_BINARY", tmp_path, {"cluster.racks": "a,b,c", "min.insync.racks": 2})
+    for number, node in nodes.nodes.items():
+        node.settings["broker.rack"] = racks[number]
+
+    def lead_from_each_rack():
+        assert {each["id"]: each["rack"] for each in nodes.status()["brokers"]} == racks
+        for number, rack in racks.items():
+            nodes.apus("topic", "alter", "unsynced", "--config", f"leader.racks={rack}")
+            nodes.wait_replicated("unsynced")
+            nodes.apus("cluster", "elect", "--preferred", "--all")
+            nodes.wait_until(lambda number=number: nodes.leader("unsynced", 0) == number, f"the leader is in rack {rack}")
+            wait_for_progress(nodes, load)
+
+    with nodes:
+        sites.create(nodes, "unsynced", "flush.policy=os")
+        nodes.wait_replicated("unsynced")
+        load = Probe(nodes.bootstrap, "unsynced", [0], CLIENTS["idempotent"], interval=0.02).start()
+        try:
+            upgrade_with_tiering_a_queue_and_the_registry(nodes, controller, lead_from_each_rack)
+        finally:
+            load.stop()
+        assert_stored_once(nodes, load, "unsynced")
+        for topic, policy in ("sealed", "fsync"), ("unsynced", "os"):
+            assert configs(nodes.nodes[1], "topic", topic) >= {("flush.policy", policy), ("min.insync.racks", "2")}

@@ -345,6 +345,7 @@ def test_a_resync_needs_the_coordinator_of_every_group(site):
     assert "some groups cannot be read" in back.run("resync", "--execute", check=False).stderr
 
 
+@pytest.mark.long
 @pytest.mark.skipif("THIRD_RELEASE_BINARY" not in os.environ, reason="THIRD_RELEASE_BINARY is not set")
 def test_the_released_command_is_refused_only_while_it_could_lose_records(back):
     def old(verb, flag):

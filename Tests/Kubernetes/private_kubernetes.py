@@ -46,7 +46,7 @@ def save_images(engine, directory):
     """Today's image, the same with the last release's binary, and one for the pods' sandboxes."""
     context = directory / "context"
     (context / "lib").mkdir(parents=True)
-    released = run([ROOT / ".ci/released", "6e3d95bb"], timeout=3600).stdout.strip()
+    released = run([ROOT / ".ci/released", "7a15dc19"], timeout=3600).stdout.strip()
     run(["strip", "-o", context / "apus", released])
     for library in re.findall(r"=> (\S*/swift/\S+)", run(["ldd", released]).stdout):
         shutil.copy(library, context / "lib")

@@ -52,10 +52,10 @@ def test_install_and_uninstall(user):
 
 
 def test_upgrade_and_operate(user):
-    user.kubernetes.sh(f"mkdir -p released; git -C {ROOT} archive 6e3d95bb:Docker/helm/apus | tar -x -C released")
+    user.kubernetes.sh(f"mkdir -p released; git -C {ROOT} archive 7a15dc19:Docker/helm/apus | tar -x -C released")
     user.run("helm install apus ./released --set image.tag=released,minReadySeconds=5 && kubectl rollout status statefulset/apus")
     user.start_client()
-    with user.verifying("A rolling upgrade from chart 0.2.0"):
+    with user.verifying("A rolling upgrade from chart 0.3.0"):
         user.follow("Upgrades")
     assert {user.pod(f"apus-{number}")["spec"]["containers"][0]["image"] for number in range(3)} == {"localhost/apus:latest"}
     with user.verifying("The active controller's pod is deleted"):

@@ -101,7 +101,7 @@ def test_every_page_is_linked_from_the_readme_or_the_architecture():
 
 def test_the_changelog_has_a_section_for_each_release():
     headings = re.findall(r"^## (.+)$", read("CHANGELOG.md"), re.MULTILINE)
-    assert headings[-3:] == ["0.2.0 (commit 6e3d95bb)", "0.1.0 (commit 4534aab)", "0.1.0 (commit 309f17b)"]
+    assert headings[-4:] == ["0.3.0 (commit 7a15dc19)", "0.2.0 (commit 6e3d95bb)", "0.1.0 (commit 4534aab)", "0.1.0 (commit 309f17b)"]
 
 
 @pytest.mark.parametrize(("file", "pattern"), [

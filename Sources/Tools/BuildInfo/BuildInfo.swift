@@ -1,6 +1,6 @@
 /// Identifies this build.
 package enum BuildInfo {
-  package static let version: String = "0.3.0"
+  package static let version: String = "0.4.0"
 
   /// The output of `--version`. Never inlined, so that a new commit recompiles only this target.
   package static var versionAndCommit: String {

@@ -328,7 +328,7 @@ public final class BrokerConnection: ChannelInboundHandler, @unchecked Sendable 
 
   // MARK: Negotiation
 
-  static var versionsRequest: ApiVersionsRequest { ApiVersionsRequest(clientSoftwareName: "apus", clientSoftwareVersion: "0.3.0") }
+  static var versionsRequest: ApiVersionsRequest { ApiVersionsRequest(clientSoftwareName: "apus", clientSoftwareVersion: "0.4.0") }
 
   /// Asks for the broker's versions. A broker that does not know the form answers in the oldest, with the range it knows (KIP-511).
   private func negotiate(version: Int16) -> EventLoopFuture<Void> {

@@ -39,6 +39,7 @@ public struct ClusterConfig: Sendable, Hashable {
   public var balanceInterval: Duration?
   public var uncleanElectionInterval: Duration
   public var reassignmentTargetTimeout: Duration
+  public var metadataLagMax: Duration
   public var controllerSliceSize: Int
 
   public var snapshotBytes: Int64
@@ -117,6 +118,7 @@ public struct ClusterConfig: Sendable, Hashable {
     let balanceSeconds = try reader.read(Keys.cluster.leaderImbalanceCheckIntervalSeconds)
     self.balanceInterval = balances ? .seconds(balanceSeconds) : nil
     self.uncleanElectionInterval = try reader.read(Keys.cluster.uncleanLeaderElectionIntervalMs)
+    self.metadataLagMax = try reader.read(Keys.cluster.brokerMetadataLagMaxMs)
     self.reassignmentTargetTimeout = try reader.read(Keys.cluster.reassignmentTargetTimeoutMs)
     self.controllerSliceSize = try reader.read(Keys.cluster.maxRecordsPerStep)
     self.snapshotBytes = Int64(try reader.read(Keys.cluster.metadataLogMaxRecordBytesBetweenSnapshots))

@@ -108,6 +108,10 @@ public enum LogDirectoryFile {
   public static let compactedEnds = "cleaner-offset-checkpoint"
   /// Not one of Kafka's: below which offsets a log may lack records because it was copied from one that was compacted.
   public static let gapsEnds = "gap-offset-checkpoint"
+  /// Not Kafka's: the logs that were compacted, and below which offset tombstones or transaction markers were removed from each.
+  public static let removedTombstones: String = "apus-tombstone-offset-checkpoint"
+  /// Not Kafka's: the topics that `synced` does not cover, one ID per line.
+  public static let unsyncedTopics: String = "apus-unsynced-topics"
   /// Not one of Kafka's: the broker epoch since which no record counted as written before it was synced.
   public static let synced = ".apus_synced"
   /// Not Kafka's: the write-ahead log. A clean shutdown removes both files.

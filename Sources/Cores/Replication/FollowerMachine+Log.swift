@@ -14,6 +14,9 @@ public struct FetchAnswer: Hashable, Sendable {
   public var records: Records?
   /// The leader's log parts from ours: the end of the newest epoch it knows that is not newer than our last.
   public var divergence: Divergence?
+  /// The leader counts only synced records, and this follower has reported others.
+  public var mustSync: Bool = false
+  public var compaction: CompactionMarks?
 
   public struct Records: Hashable, Sendable {
     public var baseOffset: Offset
@@ -66,21 +69,33 @@ extension FollowerMachine {
   mutating func conclude(_ answer: FetchAnswer, _ now: Instant, into effects: inout [Effect]) {
     // An answer to a request of another epoch, or from before a truncation.
     guard self.phase == .fetching else { return }
+    if answer.mustSync {
+      self.owesSync = self.log.flushedOffset < self.log.logEndOffset
+      self.requestFlushIfNeeded(into: &effects)
+    }
     // It follows an append that was deferred, after which the leader has to start over anyway.
     if answer.readEndOffset != nil, self.isAppending { return }
     var asked = answer.position
-    (asked.logStartOffset, asked.isContinuation) = (self.log.logStartOffset, false)
+    let position: FetchPosition = self.position
+    (asked.logStartOffset, asked.syncedOffset, asked.isContinuation) = (position.logStartOffset, position.syncedOffset, false)
     // The leader has compared the logs, and all that was appended since is its own.
     if answer.readEndOffset != nil, self.leaderReadOffset != nil { asked.lastFetchedEpoch = self.lastEpoch }
     if self.mutant == .appendsAfterGap { asked.fetchOffset = min(asked.fetchOffset, self.log.logEndOffset) }
     self.leaderReadOffset = nil
     // Whoever fetches for us holds the partition back until it hears of a position again.
-    guard asked == self.position else { return self.resume(into: &effects) }
+    guard asked == position else { return self.resume(into: &effects) }
     guard answer.error == .none else { return self.refused(answer.error, now, into: &effects) }
     // One whose records then cannot be appended fails once more.
     if answer.records == nil { self.lastWait = nil }
     self.leaderLogStartOffset = max(.zero, answer.logStartOffset)
     if let divergence = answer.divergence { return self.cut(divergence, into: &effects) }
+    if let marks = answer.compaction, self.mutant != .resumesAfterMissedTombstones,
+      self.tombstones.mustCopyAgain(self.log, under: marks, leaderHighWatermark: answer.highWatermark)
+    {
+      let (start, end): (Offset, Offset) = (self.leaderLogStartOffset, self.log.logEndOffset)
+      effects.append(.trace(.missedTombstones(logEndOffset: end, removedEnd: marks.removedTombstonesEnd, restartOffset: start)))
+      return effects.append(.restart(at: start))
+    }
     self.leaderHighWatermark = answer.highWatermark
     self.advanceHighWatermark(into: &effects)
     if answer.logStartOffset > self.log.logStartOffset, self.log.highWatermark > self.log.logStartOffset {
@@ -142,7 +157,8 @@ extension FollowerMachine {
     let before = self.durableEnd
     self.log.flushedOffset = min(max(self.log.flushedOffset, offset), self.log.logEndOffset)
     self.advanceHighWatermark(into: &effects)
-    if before < self.log.logEndOffset { self.resume(into: &effects) }
+    let owedSync: Bool = exchange(&self.owesSync, with: false)
+    if before < self.log.logEndOffset || owedSync { self.resume(into: &effects) }
     if before < self.durableEnd, self.durableEnd < self.log.logEndOffset { self.reportDurableEnd(into: &effects) }
   }
 
@@ -150,7 +166,7 @@ extension FollowerMachine {
     let unflushed = self.log.logEndOffset - self.log.flushedOffset
     guard !self.flushIsRequested, unflushed > 0 else { return }
     let policy = self.settings.flushPolicy
-    guard policy.durability == .flushed || unflushed >= policy.unflushedRecordsMax else { return }
+    guard policy.durability == .flushed || self.owesSync || unflushed >= policy.unflushedRecordsMax else { return }
     self.flushIsRequested = true
     effects.append(.requestFlush)
   }

@@ -31,6 +31,8 @@ public struct FetchPosition: Hashable, Sendable {
   public var logStartOffset: Offset
   /// With read-ahead: the follower has appended all that it was sent, and the leader is to go on after that.
   public var isContinuation: Bool = false
+  /// The end of what the follower has synced, if that is below `fetchOffset`.
+  public var syncedOffset: Offset?
 
   public init(currentLeaderEpoch: LeaderEpoch, fetchOffset: Offset, lastFetchedEpoch: LeaderEpoch, logStartOffset: Offset) {
     self.currentLeaderEpoch = currentLeaderEpoch
@@ -95,6 +97,8 @@ public struct FollowerMachine: Sendable {
     case flushed(upTo: Offset)
     /// Records below `offset` were deleted.
     case logStartAdvanced(to: Offset)
+    /// The log starts at this offset or later, also after a crash.
+    case logStartStored(Offset)
     /// The leader answered `askLeaderOffsets`.
     indirect case leaderOffsetsLearned(LeaderOffsets)
     case settingsChanged(FollowerSettings)
@@ -139,6 +143,11 @@ public struct FollowerMachine: Sendable {
   var leaderHighWatermark = Offset.unknown
   var leaderLogStartOffset = Offset.zero
   var flushIsRequested = false
+  /// The leader waits for a sync that this replica's own flush policy does not ask for.
+  var owesSync: Bool = false
+  /// The leader is told no later log start offset, because a crash would bring back the records above this one.
+  var storedLogStartOffset: Offset
+  var tombstones: MissedTombstoneRule = MissedTombstoneRule()
   /// Where the leader reads on, if it reads ahead and no response was dropped. Beyond the log's end while an append is under way.
   var leaderReadOffset: Offset?
   /// The end of the first append in `lastEpoch`. Every offset from here on follows a record of that epoch.
@@ -159,7 +168,10 @@ public struct FollowerMachine: Sendable {
   #endif
 
   /// A replica that follows nobody yet: `registrationChanged` comes next.
-  public init(node: NodeID, settings: FollowerSettings, log: LogPositions, lastEpoch: LeaderEpoch) {
+  ///
+  /// - Parameter storedLogStartOffset: nil if the log stores each new start before it reports `logStartAdvanced`.
+  public init(node: NodeID, settings: FollowerSettings, log: LogPositions, lastEpoch: LeaderEpoch, storedLogStartOffset: Offset? = nil) {
+    self.storedLogStartOffset = storedLogStartOffset ?? Offset(.max)
     invariant(log.isOrdered, "a log out of order: \(log)")
     self.node = node
     self.settings = settings
@@ -191,6 +203,10 @@ public struct FollowerMachine: Sendable {
     case .flushBegan: self.flushIsRequested = false
     case .flushed(let offset): self.flush(upTo: offset, into: &effects)
     case .logStartAdvanced(let offset): self.advanceLogStart(to: offset, into: &effects)
+    case .logStartStored(let offset):
+      let reported: Offset = self.position.logStartOffset
+      self.storedLogStartOffset = offset
+      if self.position.logStartOffset > reported { self.resume(into: &effects) }
     case .leaderOffsetsLearned(let offsets): self.compare(offsets, now, into: &effects)
     case .settingsChanged(let settings):
       self.settings = settings
@@ -291,13 +307,17 @@ public struct FollowerMachine: Sendable {
     guard self.phase == .fetching, self.leaderReadOffset != nil, self.durableEnd >= self.lastEpochKnownFrom else { return }
     var position = self.position
     if self.mutant != .claimsReadAhead { position.fetchOffset = self.durableEnd }
+    position.syncedOffset = nil
     position.isContinuation = true
     effects.append(.fetch(position, notBefore: nil))
   }
 
   var position: FetchPosition {
-    FetchPosition(
+    var position: FetchPosition = .init(
       currentLeaderEpoch: self.epoch, fetchOffset: self.log.logEndOffset, lastFetchedEpoch: self.lastEpoch,
       logStartOffset: self.log.logStartOffset)
+    if self.mutant != .reportsUnstoredLogStart { position.logStartOffset = min(position.logStartOffset, self.storedLogStartOffset) }
+    if self.log.flushedOffset < self.log.logEndOffset, self.mutant != .claimsUnflushed { position.syncedOffset = self.log.flushedOffset }
+    return position
   }
 }

@@ -4,7 +4,7 @@ import Model
 /// What a leader knows of one follower.
 ///
 /// `durableEnd` is the offset of its last fetch: a follower asks for what comes after all that counts as held under its flush
-/// policy, so that Kafka's own Fetch carries the durable position.
+/// policy, so that Kafka's own Fetch carries the durable position. If that policy is weaker than the leader's, only the synced part counts.
 ///
 /// Not generic, as nothing nested in the machine may be that every append looks at: the compiler specializes generics of other modules only
 /// if they are public, and a value whose layout is known at run time only costs hundreds of instructions a look.
@@ -21,6 +21,8 @@ struct FollowerProgress: Sendable {
 
   /// -1 until it has fetched in this leader epoch.
   var durableEnd = Offset.unknown
+  /// What it has written and not synced, by its last fetch; nil if nothing.
+  var unsynced: Range<Offset>?
   var logStartOffset = Offset.unknown
   /// When it last held everything the leader did. While it does, this is not kept up: see `append`.
   var caughtUpAt: Instant
@@ -106,6 +108,7 @@ struct FollowerProgress: Sendable {
   /// Forgets what it said in an older leader epoch, where its log may have been another.
   mutating func beginEpoch(now: Instant) {
     self.durableEnd = .unknown
+    self.unsynced = nil
     self.logStartOffset = .unknown
     self.leaderEndAtLastFetch = .unknown
     self.sentHighWatermark = .unknown
@@ -132,6 +135,8 @@ public struct FollowerFetch: Hashable, Sendable {
   public var currentLeaderEpoch: LeaderEpoch
   /// The end of what its session has been sent (`ReadAheadWindow`). It says nothing about what the follower holds.
   public var readOffset: Offset = .unknown
+  /// The end of what it has synced, if that is below `fetchOffset`.
+  public var syncedOffset: Offset?
 
   public init(
     node: NodeID, brokerEpoch: BrokerEpoch, fetchOffset: Offset, logStartOffset: Offset, currentLeaderEpoch: LeaderEpoch

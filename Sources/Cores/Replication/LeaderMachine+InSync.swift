@@ -9,15 +9,32 @@ extension LeaderMachine {
     guard self.refusal(of: fetch) == nil, let index = self.index(of: fetch.node), fetch.fetchOffset <= self.log.logEndOffset else {
       return
     }
-    let logStartMoved = fetch.logStartOffset != self.followers[index].logStartOffset
     var fetch = fetch
     if self.mutant == .evictsFollowerThatReadsAhead { fetch.readOffset = .unknown }
+    let unsynced: Range<Offset>? = fetch.syncedOffset.flatMap { $0 < fetch.fetchOffset ? $0..<fetch.fetchOffset : nil }
+    if let unsynced, self.countsOnlySynced {
+      fetch.fetchOffset = unsynced.lowerBound
+      // The next response is due at once, and asks for the sync.
+      if unsynced != self.followers[index].unsynced { self.followers[index].sentHighWatermark = .unknown }
+    }
+    self.followers[index].unsynced = unsynced
     self.followers[index].fetch(fetch, leaderEnd: self.log.logEndOffset, now: now)
     self.observeSteadiness(index, now)
     if !self.followers[index].isInSync { self.awaitIfDemoted(index, now) }
     self.proposeExpansion(now, into: &effects)
     self.advanceHighWatermark(now, lease, into: &effects)
-    if logStartMoved { self.completeDeletions(into: &effects) }
+  }
+
+  var countsOnlySynced: Bool { self.settings.flushPolicy.durability == .flushed && self.mutant != .countsUnsyncedFollowers }
+
+  /// Counts a follower's last fetch under the flush policy that applies now.
+  mutating func recountUnsynced(_ index: Int, _ now: Instant, into effects: inout [Effect]) {
+    guard let unsynced = self.followers[index].unsynced else { return }
+    self.followers[index].append(after: self.log.logEndOffset, now: now)
+    self.followers[index].durableEnd = self.countsOnlySynced ? unsynced.lowerBound : unsynced.upperBound
+    guard self.countsOnlySynced else { return }
+    self.followers[index].sentHighWatermark = .unknown
+    self.wakeFollower(index, into: &effects)
   }
 
   mutating func change(_ standing: BrokerStanding, _ now: Instant, _ lease: BrokerLease, into effects: inout [Effect]) {
@@ -27,13 +44,13 @@ extension LeaderMachine {
     (self.followers[index].refusedUntil, self.followers[index].heldBackUntil) = (nil, nil)
     self.followers[index].refusals = 0
     self.proposeExpansion(now, into: &effects)
-    self.completeDeletions(into: &effects)
   }
 
   /// Takes the ISR and the assignment from what the controller committed. Whatever was proposed on an older basis can no longer be applied.
   mutating func adopt(_ registration: PartitionRegistration, _ now: Instant, into effects: inout [Effect]) {
     self.partitionEpoch = registration.partitionEpoch
     self.isRecovering = registration.isRecovering
+    self.eligibleReplicas = registration.eligibleLeaderReplicas
     let lost = self.pending == nil ? [] : self.followers.filter { $0.isInSync && !$0.isProposed }.map { $0.node }
     self.dropProposal()
     if registration.assignedReplicas != self.assignedReplicas {
@@ -110,13 +127,15 @@ extension LeaderMachine {
   private func mayJoin(_ follower: FollowerProgress, _ now: Instant) -> Bool {
     guard !follower.isInSync, follower.durableEnd >= self.log.highWatermark else { return false }
     if follower.durableEnd < self.epochStartOffset, self.mutant != .expandsBelowEpochStart { return false }
-    if !follower.isEligible || follower.silentSince != nil { return false }
+    if !follower.isEligible || follower.silentSince != nil || self.lacksDeletion(follower) { return false }
     if let refusedUntil = follower.refusedUntil, now < refusedUntil { return false }
     if let heldBackUntil = follower.heldBackUntil, now < heldBackUntil { return false }
     if self.hasLagged(follower, now) { return false }
     guard follower.isOnProbation else { return true }
     return follower.steadySince.map { now - $0 >= follower.probation } ?? false
   }
+
+  private func lacksDeletion(_ follower: FollowerProgress) -> Bool { max(follower.logStartOffset, .zero) < self.deletedEnd }
 
   mutating func proposeExpansion(_ now: Instant, into effects: inout [Effect]) {
     guard self.pending == nil, self.resignation == nil else { return }
@@ -198,9 +217,9 @@ extension LeaderMachine {
       guard answer.leaderEpoch == self.epoch, answer.partitionEpoch >= self.partitionEpoch else {
         return effects.append(.trace(.staleAnswer(basis: answer.basis)))
       }
-      // `min.insync.replicas` may have been raised before somebody was let go, who is eligible then, while this leader goes by the old
-      // value and would commit without it. The metadata that tell of the one tell of the other first.
-      if answer.inSyncReplicas.count < self.inSyncCount {
+      // The controller may have raised a minimum, and so keep an ELR beside an ISR that this leader would commit with. That takes a
+      // shrink, or an ISR that is too small already. The metadata log delivers the new minimum before the new ISR.
+      if answer.inSyncReplicas.count < self.inSyncCount || (self.isUnderMinInSync && self.mutant != .expandsUnderOldMinimum) {
         pending.state = .awaitingMetadata
         self.pending = pending
         return
@@ -278,7 +297,7 @@ extension LeaderMachine {
   /// When a follower may join that only time keeps from it; nil if something has to happen first.
   private func joinTime(of follower: FollowerProgress) -> Instant? {
     guard follower.isEligible, follower.silentSince == nil, !follower.isOnProbation || follower.steadySince != nil,
-      follower.durableEnd >= self.log.highWatermark, follower.durableEnd >= self.epochStartOffset
+      follower.durableEnd >= self.log.highWatermark, follower.durableEnd >= self.epochStartOffset, !self.lacksDeletion(follower)
     else { return nil }
     let instants = [follower.refusedUntil, follower.heldBackUntil, follower.steadySince.map { $0 + follower.probation }].compactMap { $0 }
     guard let instant = instants.max() else { return nil }

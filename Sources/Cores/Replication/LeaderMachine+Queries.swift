@@ -15,10 +15,14 @@ extension LeaderMachine {
   /// Readers of committed transactions see everything below: at most the high watermark.
   public var lastStableOffset: Offset { self.firstUnstableOffset.map { min($0, self.log.highWatermark) } ?? self.log.highWatermark }
 
-  /// Every live replica has deleted what is below, or never had it.
+  /// Every replica that lives or could be elected has deleted what is below, or never had it.
   public var lowWatermark: Offset {
     var low = self.log.logStartOffset
-    for follower in self.followers where follower.standing?.isFenced == false { low = min(low, follower.logStartOffset) }
+    for follower in self.followers {
+      let isElectable: Bool = follower.isInSync || follower.isProposed || self.eligibleReplicas.contains(follower.node)
+      guard follower.standing?.isFenced == false || (isElectable && self.mutant != .deletesWithoutElectable) else { continue }
+      low = min(low, follower.logStartOffset)
+    }
     return low
   }
 
@@ -125,6 +129,11 @@ extension LeaderMachine {
   func isOfOtherIncarnation(_ fetch: FollowerFetch, _ follower: FollowerProgress) -> Bool {
     if fetch.brokerEpoch == .unknown { return false }
     return follower.standing.map { fetch.brokerEpoch != $0.brokerEpoch } ?? (fetch.brokerEpoch < follower.brokerEpoch)
+  }
+
+  /// Whether the follower has reported records that count only once it has synced them.
+  public func awaitsSync(of node: NodeID) -> Bool {
+    self.countsOnlySynced && self.index(of: node).map { self.followers[$0].unsynced != nil } == true
   }
 
   /// Whether a fetch of the follower is waiting for this partition.

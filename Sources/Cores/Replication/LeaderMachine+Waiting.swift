@@ -22,6 +22,7 @@ extension LeaderMachine {
     let offset = self.committableOffset
     guard self.resignation == nil, offset > self.log.highWatermark else { return }
     if self.isUnderMinInSync, self.mutant != .ignoresMinInSync { return }
+    if self.partitionEpoch < self.announcedEpoch, self.mutant != .appliesSettingsFirst { return }
     guard self.holds(lease, at: now) else { return self.awaitLease(into: &effects) }
     self.log.highWatermark = offset
     effects.append(.highWatermarkAdvanced(to: offset))
@@ -134,12 +135,13 @@ extension LeaderMachine {
 
   mutating func awaitLowWatermark(_ token: Token, _ offset: Offset, into effects: inout [Effect]) {
     if let resignation { return effects.append(.fail(token, resignation)) }
-    if self.lowWatermark >= offset { return effects.append(.acknowledge(token)) }
+    self.deletedEnd = max(self.deletedEnd, min(offset, self.log.logStartOffset))
     self.deletions.append(WaitingOffset(token: token, offset: offset))
   }
 
-  mutating func completeDeletions(into effects: inout [Effect]) {
-    if self.deletions.isEmpty { return }
+  /// Runs after every input while a deletion waits.
+  mutating func completeDeletions(_ now: Instant, _ lease: BrokerLease, into effects: inout [Effect]) {
+    guard self.holds(lease, at: now) else { return self.awaitLease(into: &effects) }
     let lowWatermark = self.lowWatermark
     for waiting in self.deletions where waiting.offset <= lowWatermark { effects.append(.acknowledge(waiting.token)) }
     self.deletions.removeAll { $0.offset <= lowWatermark }

@@ -78,7 +78,7 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     case awaitFollowerFetch(Token, NodeID, from: Offset)
     /// A produce with `acks=all` is to be told when everything below `requiredOffset` is committed.
     case awaitCommit(Token, requiredOffset: Offset)
-    /// A deletion of records is to be told when all live replicas have deleted what is below `offset`.
+    /// A deletion of records is to be told when all live or electable replicas have deleted what is below `offset`.
     case awaitLowWatermark(Token, offset: Offset)
     /// The produce gave up waiting.
     case cancelCommit(Token)
@@ -89,6 +89,8 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     indirect case proposalAnswered(ProposalAnswer)
     /// A configuration was changed.
     indirect case settingsChanged(LeaderSettings)
+    /// The settings that follow belong to this partition epoch. Nothing is committed until its registration has come too.
+    case registrationAnnounced(PartitionEpoch)
     /// `nextDeadline` has come.
     case timerFired
     /// This broker no longer leads the partition, or its log failed: all who wait are told so with `error`.
@@ -144,6 +146,10 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
   public internal(set) var lacksRacks: Bool = false
   var hasBegun = false
   var isRecovering: Bool
+  var announcedEpoch: PartitionEpoch = PartitionEpoch(-1)
+  var eligibleReplicas: [NodeID]
+  /// A deletion up to here may have been acknowledged, so a replica joins the ISR only with this log start offset.
+  var deletedEnd: Offset
   /// In the order of their offsets, since offsets are handed out in order.
   var commits: [WaitingOffset] = []
   /// One for each follower with a `parkedAt`.
@@ -172,6 +178,8 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     self.log = log
     self.epochStartOffset = log.logEndOffset
     self.isRecovering = registration.isRecovering
+    self.eligibleReplicas = registration.eligibleLeaderReplicas
+    self.deletedEnd = log.logStartOffset
     self.assignedReplicas = registration.assignedReplicas
     self.followers = registration.assignedReplicas.filter { $0 != node }.map { follower in
       FollowerProgress(
@@ -218,10 +226,12 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     case .cancelLowWatermark(let token): self.deletions.removeAll { $0.token == token }
     case .proposalAnswered(let answer): self.conclude(answer, now, lease, into: &effects)
     case .settingsChanged(let settings): self.change(settings, now, lease, into: &effects)
+    case .registrationAnnounced(let epoch): self.announcedEpoch = max(self.announcedEpoch, epoch)
     case .timerFired: self.timerFired(now, lease, into: &effects)
     case .resigned(let error): self.resign(error, successor: nil, into: &effects)
     }
     if self.isRecovering { self.reportRecovery(into: &effects) }
+    if !self.deletions.isEmpty { self.completeDeletions(now, lease, into: &effects) }
   }
 
   // MARK: - Beginning and ending
@@ -265,7 +275,6 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     // Who is out of the ISR now may hold everything, and has then nothing more to ask for.
     self.proposeExpansion(now, into: &effects)
     self.advanceHighWatermark(now, lease, into: &effects)
-    self.completeDeletions(into: &effects)
   }
 
   /// Whether the controller may yet commit an ISR that this leader has proposed.
@@ -313,11 +322,11 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     self.log.logStartOffset = offset
     // The followers are to delete what we did: clients that delete records wait for them.
     self.wakeFollowers(into: &effects) { _ in true }
-    self.completeDeletions(into: &effects)
   }
 
   private mutating func change(_ settings: LeaderSettings, _ now: Instant, _ lease: BrokerLease, into effects: inout [Effect]) {
     self.settings = settings
+    for index in self.followers.indices { self.recountUnsynced(index, now, into: &effects) }
     self.recallDemoted(now)
     self.requestFlushIfNeeded(into: &effects)
     self.noteMinInSync(into: &effects)

@@ -47,4 +47,20 @@ public enum Mutant: String, CaseIterable, Sendable {
   case evictsFollowerThatReadsAhead
   /// A delayed high watermark waits for records that never come.
   case waitsForRecordsForever
+  /// A leader below its minimum takes a larger ISR from a response, although the minimum may have been raised before.
+  case expandsUnderOldMinimum
+  /// A leader commits under new settings before it knows the partition state that came with them.
+  case appliesSettingsFirst
+  /// A leader under `flush.policy=fsync` counts what a follower has not synced.
+  case countsUnsyncedFollowers
+  /// DeleteRecords does not wait for electable replicas whose brokers are fenced.
+  case deletesWithoutElectable
+  /// A follower reports a log start offset that is not on its disk yet.
+  case reportsUnstoredLogStart
+  /// A follower resumes a log that ends before tombstones which its leader has removed.
+  case resumesAfterMissedTombstones
+  /// A broker deletes records although it has not read the latest configs.
+  case deletesByStaleConfig
+  /// A broker deletes records by its own wall clock alone.
+  case deletesByOwnClock
 }

@@ -45,6 +45,8 @@ public enum ReplicationEvent: Hashable, Sendable {
   case stoppedFollowing(ErrorCode)
   case truncated(from: Offset, to: Offset, TruncationCause)
   case restarted(at: Offset, from: Offset)
+  /// The log is copied again, because it ends before tombstones or transaction markers that the leader has removed.
+  case missedTombstones(logEndOffset: Offset, removedEnd: Offset, restartOffset: Offset)
   /// Truncation would remove committed records and nobody allowed that.
   case refusedTruncation(to: Offset, highWatermark: Offset, TruncationCause)
   case fetchFailed(ErrorCode, retryAfter: Duration)

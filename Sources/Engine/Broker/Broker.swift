@@ -299,6 +299,9 @@ public final class Broker: RequestHandler {
       .map { $0.topicPartition }
   }
 
+  /// The metadata that this broker's partitions follow. It can be behind `controller.image`.
+  public var appliedImage: MetadataImage { self.shared.cache.catalog.image }
+
   /// The number of partition leaders that this broker follows but cannot connect to.
   public var unreachableLeaderCount: Int { self.brokerServer?.replicator.fetchers.unreachableLeaders.count ?? 0 }
 

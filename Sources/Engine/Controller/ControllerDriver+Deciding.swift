@@ -12,6 +12,8 @@ public struct HeartbeatOutcome: Hashable, Sendable {
   /// How long this controller waits for the next one. The broker's lease follows from it by `LeaseRule`.
   public var session: Duration
   public var reportLevel: LoadReport.Level = .off
+  /// See `ControllerMachine.configOffset`.
+  public var configOffset: Offset = .unknown
 }
 
 // Requests, and what the active controller makes of them.
@@ -74,8 +76,9 @@ extension ControllerDriver {
           state.active?.policy.receive(report, from: request.nodeID, epoch: request.epoch, on: machine, now: self.environment.now())
         }
         let reportLevel = state.active?.policy.reportLevel ?? .off
+        let configOffset: Offset = state.active?.machine.configOffset ?? .unknown
         let answer = ConfirmedAnswer<BrokerHeartbeat.Answer> { result in
-          completion(result.map { HeartbeatOutcome(answer: $0, session: session, reportLevel: reportLevel) })
+          completion(result.map { HeartbeatOutcome(answer: $0, session: session, reportLevel: reportLevel, configOffset: configOffset) })
         }
         let ahead = state.active?.responseBeforeCommit(to: request, image: state.image, position: state.position)
         if let ahead {

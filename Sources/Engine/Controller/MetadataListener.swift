@@ -109,6 +109,7 @@ extension ControllerEvent: CustomStringConvertible {
       switch cause {
       case .sessionEnded: "broker \(id) (epoch \(epoch)) fenced: no heartbeat within broker.session.timeout.ms"
       case .processDead: "broker \(id) (epoch \(epoch)) fenced: its process is dead"
+      case .lateMetadata: "broker \(id) (epoch \(epoch)) fenced: its metadata stayed behind the controller's"
       case .ownWish: "broker \(id) (epoch \(epoch)) fenced at its own request"
       case .controlledShutdown: "broker \(id) (epoch \(epoch)) completed its controlled shutdown"
       case .directoriesFailed: "broker \(id) (epoch \(epoch)) fenced: all its log directories failed"

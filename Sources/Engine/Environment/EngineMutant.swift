@@ -109,6 +109,10 @@ public enum EngineMutant: String, CaseIterable, Sendable {
   case forgetsMovedProducers
   /// A mirror compares only its local segments with the source.
   case comparesOnlyLocalRecords
+  /// A follower applies retention by its own configs.
+  case followerAppliesRetention
+  /// A compaction round goes on after its topic's configs have changed.
+  case finishesOutdatedCompaction
 }
 
 extension Environment {

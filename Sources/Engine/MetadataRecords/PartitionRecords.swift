@@ -31,7 +31,8 @@ extension PartitionRecord {
       reason: image.reason.rawValue, uncleanLeaderEpoch: image.uncleanLeaderEpoch.rawValue,
       unconfirmedReplicas: image.unconfirmedReplicas.isEmpty ? nil : numbers(image.unconfirmedReplicas),
       targetReplicationFactor: image.targetReplicationFactor, adoptedLeaderEpoch: image.adoptedLeaderEpoch.rawValue,
-      repairReason: image.repairReason?.rawValue ?? 0)
+      repairReason: image.repairReason?.rawValue ?? 0,
+      suspectReplicas: image.suspectReplicas.isEmpty ? nil : numbers(image.suspectReplicas))
   }
 }
 
@@ -52,6 +53,7 @@ extension PartitionImage {
     // Only Kafka's snapshots have the default reason after an election.
     if self.reason == .created, record.leaderEpoch > 0 { (self.reason, self.adoptedLeaderEpoch) = (.unspecified, self.leaderEpoch) }
     self.unconfirmedReplicas = nodes(record.unconfirmedReplicas ?? [])
+    self.suspectReplicas = nodes(record.suspectReplicas ?? [])
     self.repairReason = record.repairReason == 0 ? nil : changeReason(record.repairReason)
     self.targetReplicationFactor = record.targetReplicationFactor
   }
@@ -71,7 +73,7 @@ extension PartitionChangeRecord {
       leaderRecoveryState: change.leaderRecoveryState?.rawValue ?? sameRecoveryState, directories: change.directories,
       eligibleLeaderReplicas: change.eligibleLeaderReplicas.map(numbers), lastKnownElr: change.lastKnownEligibleLeaderReplicas.map(numbers),
       reason: change.reason.rawValue, unconfirmedReplicas: change.unconfirmedReplicas.map(numbers),
-      targetReplicationFactor: change.targetReplicationFactor ?? sameTarget)
+      targetReplicationFactor: change.targetReplicationFactor ?? sameTarget, suspectReplicas: change.suspectReplicas.map(numbers))
     if let cause = change.cause {
       self.causes = [
         .init(brokerId: cause.nodeID.rawValue, signal: cause.signal.rawValue, measured: cause.measured, reference: cause.reference)
@@ -95,6 +97,7 @@ extension PartitionChange {
     self.eligibleLeaderReplicas = record.eligibleLeaderReplicas.map(nodes)
     self.lastKnownEligibleLeaderReplicas = record.lastKnownElr.map(nodes)
     self.unconfirmedReplicas = record.unconfirmedReplicas.map(nodes)
+    self.suspectReplicas = record.suspectReplicas.map(nodes)
     self.targetReplicationFactor = record.targetReplicationFactor == sameTarget ? nil : record.targetReplicationFactor
     self.cause = record.causes.first.flatMap {
       MoveCause(broker: $0.brokerId, signal: $0.signal, measured: $0.measured, reference: $0.reference)

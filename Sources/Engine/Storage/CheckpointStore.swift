@@ -25,6 +25,8 @@ final class CheckpointStore: Sendable {
     var gapsEnds = Table()
     /// What of them a crash is certain to leave: this process has written it, and no write begun since has lowered it.
     var durableGapsEnds: [TopicPartition: Offset] = [:]
+    /// Has an entry for each log that compaction has changed, here or on the replica that it was copied from.
+    var removedTombstones: Table = Table()
     /// A file could not be understood that says below which offsets a log may have gaps.
     var mayMissGaps = false
     /// The ends of logs that were closed: their recovery points once all is synced.
@@ -54,6 +56,7 @@ final class CheckpointStore: Sendable {
     tables.highWatermarks = try Self.read(LogDirectoryFile.highWatermarks, disk, directory, &notices)
     tables.compactedEnds = try Self.read(LogDirectoryFile.compactedEnds, disk, directory, &notices)
     tables.gapsEnds = try Self.read(LogDirectoryFile.gapsEnds, disk, directory, &notices)
+    tables.removedTombstones = try Self.read(LogDirectoryFile.removedTombstones, disk, directory, &notices)
     tables.mayMissGaps = tables.recoveryPoints.isChanged || tables.compactedEnds.isChanged || tables.gapsEnds.isChanged
     let gapsFile = try onDisk { () throws(DiskError) in try disk.kind(of: directory + "/" + LogDirectoryFile.gapsEnds) }
     if gapsFile == nil || tables.gapsEnds.isChanged {
@@ -149,6 +152,18 @@ final class CheckpointStore: Sendable {
     }
   }
 
+  /// The tombstones and markers that compaction has removed were below this offset. Nil if the log is not known to be compacted.
+  func removedTombstonesEnd(of partition: TopicPartition) -> Offset? { self.tables.withLock { $0.removedTombstones.offsets[partition] } }
+
+  /// Durable with the next `write`. Returns whether one has to follow.
+  @discardableResult
+  func noteRemovedTombstones(below end: Offset, in partition: TopicPartition) -> Bool {
+    self.tables.withLock { tables in
+      tables.removedTombstones.set(max(end, tables.removedTombstones.offsets[partition] ?? .zero), of: partition)
+      return tables.removedTombstones.isChanged
+    }
+  }
+
   func setRecoveryPoint(_ offset: Offset, of partition: TopicPartition) {
     self.tables.withLock { $0.recoveryPoints.set(offset, of: partition) }
   }
@@ -195,6 +210,7 @@ final class CheckpointStore: Sendable {
       if recoveryPoint < tables.recoveryPoints.offsets[partition] ?? .zero { tables.recoveryPoints.set(recoveryPoint, of: partition) }
       if recoveryPoint < tables.compactedEnds.offsets[partition] ?? .zero { tables.compactedEnds.set(recoveryPoint, of: partition) }
       if recoveryPoint < tables.gapsEnds.offsets[partition] ?? .zero { tables.gapsEnds.set(recoveryPoint, of: partition) }
+      if recoveryPoint < tables.removedTombstones.offsets[partition] ?? .zero { tables.removedTombstones.set(recoveryPoint, of: partition) }
       if logStartOffset < tables.logStartOffsets.offsets[partition] ?? .zero { tables.logStartOffsets.set(logStartOffset, of: partition) }
       return tables.writtenRecoveryPoints[partition] ?? .zero > recoveryPoint
         || tables.writtenLogStartOffsets[partition] ?? .zero > logStartOffset
@@ -212,7 +228,7 @@ final class CheckpointStore: Sendable {
   func adopt(_ partition: TopicPartition, from other: CheckpointStore) throws(StorageError) {
     let offsets = other.tables.withLock { tables in
       [tables.recoveryPoints, tables.logStartOffsets, tables.highWatermarks, tables.compactedEnds, tables.gapsEnds]
-        .map { $0.offsets[partition] }
+        .map { $0.offsets[partition] } + [tables.removedTombstones.offsets[partition]]
     }
     self.tables.withLock { tables in
       tables.recoveryPoints.set(offsets[0], of: partition)
@@ -220,6 +236,7 @@ final class CheckpointStore: Sendable {
       tables.highWatermarks.set(offsets[2], of: partition)
       tables.compactedEnds.set(offsets[3], of: partition)
       tables.gapsEnds.set(offsets[4], of: partition)
+      tables.removedTombstones.set(offsets[5], of: partition)
     }
     try self.write()
   }
@@ -234,6 +251,7 @@ final class CheckpointStore: Sendable {
       tables.highWatermarks.set(nil, of: partition)
       tables.compactedEnds.set(nil, of: partition)
       tables.gapsEnds.set(nil, of: partition)
+      tables.removedTombstones.set(nil, of: partition)
       tables.closed[partition] = nil
       let isWritten =
         tables.isInDoubt || tables.writtenRecoveryPoints[partition] != nil || tables.writtenLogStartOffsets[partition] != nil
@@ -252,7 +270,7 @@ final class CheckpointStore: Sendable {
     let result = self.writing.withLock { _ in
       Result { () throws(StorageError) in
         let forgotten = self.tables.withLock { $0.forgotten }
-        let (recovery, starts, marks, compacted, gaps) = self.tables.withLock { tables in
+        let (recovery, starts, marks, compacted, gaps, tombstones) = self.tables.withLock { tables in
           func take(_ table: inout Table) -> [TopicPartition: Offset]? {
             guard table.isChanged else { return nil }
             table.isChanged = false
@@ -260,7 +278,7 @@ final class CheckpointStore: Sendable {
           }
           let taken = (
             take(&tables.recoveryPoints), take(&tables.logStartOffsets), take(&tables.highWatermarks), take(&tables.compactedEnds),
-            take(&tables.gapsEnds)
+            take(&tables.gapsEnds), take(&tables.removedTombstones)
           )
           // From here on a crash may bring back the old file or the new one, so that `lower` and `forget` have to reckon with both.
           if let recovery = taken.0 { tables.writtenRecoveryPoints.merge(recovery) { max($0, $1) } }
@@ -277,7 +295,8 @@ final class CheckpointStore: Sendable {
           if let marks { try self.write(marks, LogDirectoryFile.highWatermarks) }
           if let compacted { try self.write(compacted, LogDirectoryFile.compactedEnds) }
           if let gaps { try self.write(gaps, LogDirectoryFile.gapsEnds) }
-          if recovery != nil || starts != nil || marks != nil || compacted != nil || gaps != nil { try self.names.sync() }
+          if let tombstones { try self.write(tombstones, LogDirectoryFile.removedTombstones) }
+          if [recovery, starts, marks, compacted, gaps, tombstones].contains(where: { $0 != nil }) { try self.names.sync() }
         } catch {
           self.tables.withLock { tables in
             if recovery != nil { tables.recoveryPoints.isChanged = true }
@@ -285,6 +304,7 @@ final class CheckpointStore: Sendable {
             if marks != nil { tables.highWatermarks.isChanged = true }
             if compacted != nil { tables.compactedEnds.isChanged = true }
             if gaps != nil { tables.gapsEnds.isChanged = true }
+            if tombstones != nil { tables.removedTombstones.isChanged = true }
           }
           throw .disk(error)
         }

@@ -128,16 +128,19 @@ extension PartitionLog {
   /// - Parameter highWatermark: nothing at or above it goes.
   /// - Parameter uploadedEnd: nor does anything of a tiered log at or above this, unless it is below the log start offset.
   /// - Parameter isDiskFull: nor anything whose producers would have to be written first.
+  /// - Parameter expiresRecords: false keeps the log start offset where it is. A tiered log may still drop its copies of uploaded segments.
   public mutating func beginRetention(
-    highWatermark: Offset, uploadedEnd: Offset = .zero, now: Timestamp, isDiskFull: Bool = false
+    highWatermark: Offset, uploadedEnd: Offset = .zero, now: Timestamp, isDiskFull: Bool = false, expiresRecords: Bool = true
   ) throws(StorageError) -> RetentionTicket? {
     try self.requireOnline()
-    let summaries = try self.segments.summaries(withTimestamps: self.config.retentionAge != nil || self.isTiered)
+    var config: LogConfig = self.isTiered ? self.config.withLocalRetention : self.config
+    if !expiresRecords, !self.isTiered { (config.retentionAge, config.retentionBytes) = (nil, nil) }
+    let summaries = try self.segments.summaries(withTimestamps: config.retentionAge != nil || self.isTiered)
     let limit = self.isTiered ? min(highWatermark, max(uploadedEnd, self.logStartOffset)) : highWatermark
     var decision = RetentionRule.decide(
       segments: self.isTiered ? summaries.map { $0.withLocalAge } : summaries, logStartOffset: self.localLogStartOffset,
       logEndOffset: self.logEndOffset, highWatermark: limit,
-      config: self.isTiered ? self.config.withLocalRetention : self.config, now: now)
+      config: config, now: now)
     if isDiskFull {
       if exchange(&decision.rollsActiveSegment, with: false) { decision.reasons.removeLast() }
       while !decision.reasons.isEmpty, self.lacksSnapshot(atSegment: decision.reasons.count) { decision.reasons.removeLast() }
@@ -175,9 +178,9 @@ extension PartitionLog {
   }
 
   /// Takes the segments of a ticket out of the log whose `run` returned `isCheckpointed`. Nil if they are no longer there: the log was
-  /// truncated or ended meanwhile.
+  /// truncated or ended meanwhile. Also nil if the deletion `isWanted` no more.
   public mutating func completeRetention(
-    _ ticket: RetentionTicket, isCheckpointed: Bool
+    _ ticket: RetentionTicket, isCheckpointed: Bool, isWanted: Bool = true
   ) throws(StorageError) -> SegmentRemoval? {
     guard case .online = self.state, ticket.generation == self.gate.generation else { return nil }
     if let rebuild = ticket.rebuild {
@@ -187,9 +190,8 @@ extension PartitionLog {
     }
     if let checkpoint = ticket.checkpoint { self.completeCheckpoint(checkpoint, failed: !isCheckpointed) }
     let count = ticket.segments.count
-    guard count < self.segments.count, zip(self.segments.all, ticket.segments).allSatisfy({ $0.baseOffset == $1.baseOffset }) else {
-      return nil
-    }
+    guard isWanted, count < self.segments.count, zip(self.segments.all, ticket.segments).allSatisfy({ $0.baseOffset == $1.baseOffset })
+    else { return nil }
     let removed = self.segments.takeFirst(count)
     let firstBase = self.segments.baseOffset
     if let summary = ticket.remote?.summary, summary.startOffset < firstBase {

@@ -47,7 +47,9 @@ extension PartitionLog {
   }
 
   /// The records below this offset may have replaced earlier values of their keys.
-  public var compactedEnd: Offset { self.config.compaction == nil ? .zero : min(self.segments.wholeFrom, self.logEndOffset) }
+  public var compactedEnd: Offset {
+    self.config.compaction == nil && self.compactionMarks == nil ? .zero : min(self.segments.wholeFrom, self.logEndOffset)
+  }
 
   /// Truncates where committed records are given up. If compaction has used them, the values that they replaced are the latest again, and
   /// missing here. Then the log is emptied, for its owner to copy it anew. Blocks.

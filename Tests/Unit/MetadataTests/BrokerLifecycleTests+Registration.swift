@@ -129,6 +129,7 @@ extension BrokerLifecycleTests {
     registration.syncedEpoch = epochs[1]!
     try harness.run(registration)
     try harness.unfence(1)
+    harness.compareEqualLogs()
     let partition = try #require(harness.image.partition(id))
     #expect(partition.leader == NodeID(1) && partition.inSyncReplicas == nodes(1) && partition.reason == .lastKnownLeaderElection)
   }

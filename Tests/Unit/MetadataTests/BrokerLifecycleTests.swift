@@ -297,8 +297,10 @@ import Testing
     #expect(harness.image.partition(id)?.hasLeader == false)
     var registration = MachineHarness.registration(1, incarnation: 2)
     if isReplaced { registration.logDirectories = [KafkaUUID(high: 9, low: 9)] }
+    if !isReplaced { registration.syncedEpoch = harness.image.broker(NodeID(1))!.epoch }
     let epoch = try harness.run(registration)
     try harness.unfence(1)
+    harness.compareEqualLogs()
     #expect(harness.image.partition(id)?.hasLeader == !isReplaced)
     if !isReplaced { return }
     #expect(try harness.run(

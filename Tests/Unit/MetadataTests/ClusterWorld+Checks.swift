@@ -42,8 +42,10 @@ extension ClusterWorld {
         "nobody leads it, and somebody could"),
       isWrong(
         !partition.hasLeader && !self.isCutOff && partition.eligibleLeaderReplicas == partition.lastKnownEligibleLeaderReplicas
-          && eligible.count == 1 && self.image.isActive(partition.eligibleLeaderReplicas[0]) && eligible.isDisjoint(with: self.unelected),
-        "its last leader is back, nobody else could have anything, and it does not lead"),
+          && eligible.count == 1 && self.image.isActive(partition.eligibleLeaderReplicas[0]) && eligible.isDisjoint(with: self.unelected)
+          && partition.suspectReplicas.isEmpty && !self.harness.machine.hasStartingReplica(partition)
+          && !self.harness.machine.canCompareLogs(partition),
+        "its last leader is back, nobody else could have anything, and no election is due"),
     ]
     for wrong in wrongs.compactMap({ $0 }) { self.fail(wrong) }
   }
@@ -90,7 +92,7 @@ extension ClusterWorld {
   private mutating func checkElection(_ transition: PartitionTransition, _ before: PartitionImage) {
     let after = transition.after, id = transition.partition, leader = after.leader
     if !self.image.isActive(leader) { self.fail("\(id): \(leader) was elected and is not active") }
-    let isLossy = transition.reason == .uncleanElection || transition.reason == .lastKnownLeaderElection
+    let isLossy = [.uncleanElection, .lastKnownLeaderElection, .mostCompleteLog].contains(transition.reason)
     if isLossy {
       if after.leaderRecoveryState != .recovering { self.fail("\(id): an unclean leader need not recover") }
       let isEligible = before.eligibleLeaderReplicas.contains(leader) && !before.unconfirmedReplicas.contains(leader)
@@ -100,7 +102,14 @@ extension ClusterWorld {
       // What the new leader has is what there is.
       let log = self.brokers[leader]!.replicas[id]?.log ?? []
       let committed = self.committed[id] ?? []
-      self.committed[id] = zip(committed, log).prefix { $0 == $1 }.map(\.0)
+      let kept = zip(committed, log).prefix { $0 == $1 }.map(\.0)
+      for node in before.assignedReplicas where transition.reason != .uncleanElection && self.isRegistered(leader) {
+        guard self.isRegistered(node), self.image.isActive(node), let other = self.brokers[node]!.replicas[id]?.log else { continue }
+        if kept.count < committed.count, other.starts(with: committed[...kept.count]) {
+          self.fail("\(id): \(leader) was elected without a committed record that \(node) has")
+        }
+      }
+      self.committed[id] = kept
       return
     }
     // The request that completes a move may bring its new leader into the ISR.
@@ -131,7 +140,7 @@ extension ClusterWorld {
       .mirrorResync, .deadBrokerRepair, .fullDiskRepair, .rackSpreadRepair, .repairAbandoned,
       .preferredElection, .election, .lastKnownLeaderElection, .uncleanElection, .reassignmentStarted, .reassignmentCompleted,
       .reassignmentCancelled, .minInSyncReplicasChanged, .eligibleLeaderReplicasDisabled, .directoryAssigned, .diskFull, .logsCompared,
-      .reassignmentReplanned, .internalTopicGrowth, .slowBroker, .maintenance, .loadBalance, .unreachableLeader:
+      .reassignmentReplanned, .internalTopicGrowth, .slowBroker, .maintenance, .loadBalance, .unreachableLeader, .mostCompleteLog:
       break
     }
   }

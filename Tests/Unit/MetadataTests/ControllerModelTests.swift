@@ -49,6 +49,7 @@ import Testing
       if DelegationTokenTests.mutants.contains(mutant) { return #expect(try !DelegationTokenTests.keepsExactlyValidTokens(mutant)) }
       if AddressPlacementTests.mutants.contains(mutant) { return #expect(try AddressPlacementTests.finds(mutant)) }
       if let holds = RackWorld.promises[mutant] { return #expect(try !holds(mutant)) }
+      if let holds = ChangeSafetyTests.promises[mutant] { return #expect(try !holds(mutant)) }
       if mutant == .followsPromotedAcls { return #expect(try MirrorScopeTests.copiesAcl(onTopicIn: .promoted, mutant: mutant)) }
       if mutant == .forgetsAddressLeases { return #expect(try AddressPlacementTests.placesAfterNewController(mutant)[0] == "4 assigned") }
       if mutant == .resyncsUnsavedTable { return #expect(try MirrorResyncTests.accepts([.resync], policy: "compact", mutant: mutant)) }

@@ -89,6 +89,14 @@ struct MachineHarness {
     }
   }
 
+  /// Compares the logs of the running replicas, which are all equal.
+  mutating func compareEqualLogs() {
+    for question in self.machine.uncleanQuestions(countMax: 100) {
+      let ends = question.replicas.map { UncleanElections.LogEnd($0, leaderEpoch: LeaderEpoch(0), endOffset: Offset(1)) }
+      _ = try? self.run(ElectUncleanLeader(question.partition, partitionEpoch: question.partitionEpoch, logEnds: ends))
+    }
+  }
+
   mutating func activate() { _ = self.session(.activated(self.image.brokers)) }
 
   /// Heard of and decided, as the driver does. The broker has read everything unless told otherwise.

@@ -203,9 +203,10 @@ import Testing
     #expect(try self.move(&harness, nodes(3, 4)) == .none)
     #expect(try self.move(&harness, nodes(4, 5)) == .none)
     let partition = try #require(harness.image.partition(id))
-    #expect(partition.assignedReplicas == nodes(4, 5, 1, 2, 3))
+    // The unfinished copy on 3 goes at once.
+    #expect(partition.assignedReplicas == nodes(4, 5, 1, 2))
     // 4 was being added and still is.
-    #expect(partition.addingReplicas == nodes(5, 4) && partition.removingReplicas == nodes(1, 2, 3))
+    #expect(partition.addingReplicas == nodes(5, 4) && partition.removingReplicas == nodes(1, 2))
     #expect(try harness.alter(id, [1, 2, 4, 5]) == .newLeaderElected)
     #expect(harness.image.partition(id)?.assignedReplicas == nodes(4, 5))
   }
@@ -232,8 +233,8 @@ import Testing
     try harness.fence(3)
     try harness.run(UnregisterBroker(nodeID: NodeID(3)))
     let partition = try #require(harness.image.partition(id))
-    // Without 3 the move is complete.
-    #expect(partition.assignedReplicas == nodes(2) && partition.leader == NodeID(2) && !partition.isReassigning)
+    // Without 3 the move is complete, and 1 stays in its place.
+    #expect(partition.assignedReplicas == nodes(2, 1) && partition.leader == NodeID(2) && !partition.isReassigning)
   }
 
   @Test func whoWasToGoAndIsGoneIsNotKept() throws {
@@ -316,9 +317,11 @@ import Testing
     for node in [4, 2, 1] as [Int32] { try harness.fence(node) }
     try harness.addBroker(1, incarnation: 2)
     try harness.run(GiveUpReassignmentTargets(nodes(4)))
+    #expect(harness.image.partition(id)?.isReplica(NodeID(4)) == true)
     #expect(try harness.alter(id, [3, 1]) == .none)
     try harness.run(GiveUpReassignmentTargets(nodes(4)))
-    #expect(harness.image.partition(id)?.assignedReplicas == nodes(1, 2))
+    // Going back to 1 and 2 would leave one copy.
+    #expect(harness.image.partition(id)?.assignedReplicas == nodes(3, 1))
   }
 
   @Test func movesGoToOtherBrokersEvenly() throws {

@@ -60,10 +60,12 @@ private struct FollowerHarness {
   }
 }
 
-private func position(_ offset: Int64, lastEpoch: Int32 = -1, epoch: Int32 = 5, start: Int64 = 0) -> FetchPosition {
-  FetchPosition(
+private func position(_ offset: Int64, lastEpoch: Int32 = -1, epoch: Int32 = 5, start: Int64 = 0, synced: Int64? = nil) -> FetchPosition {
+  var position = FetchPosition(
     currentLeaderEpoch: LeaderEpoch(epoch), fetchOffset: Offset(offset), lastFetchedEpoch: LeaderEpoch(lastEpoch),
     logStartOffset: Offset(start))
+  position.syncedOffset = synced.map { Offset($0) }
+  return position
 }
 
 @Suite("A follower of a partition")
@@ -75,12 +77,12 @@ struct FollowerMachineTests {
     #expect(follower.does(.answered(follower.answer(0, watermark: 3, count: 5))) == [.append])
     #expect(
       follower.does(.appended(endOffset: Offset(5), lastEpoch: LeaderEpoch(5))) == [
-        .highWatermarkAdvanced(to: Offset(3)), .fetch(position(5, lastEpoch: 5), notBefore: nil),
+        .highWatermarkAdvanced(to: Offset(3)), .fetch(position(5, lastEpoch: 5, synced: 0), notBefore: nil),
       ])
     // Only a newer high watermark came: it is taken, and the position is as it was.
     #expect(
       follower.does(.answered(follower.answer(5, lastEpoch: 5, watermark: 9))) == [
-        .highWatermarkAdvanced(to: Offset(5)), .fetch(position(5, lastEpoch: 5), notBefore: nil),
+        .highWatermarkAdvanced(to: Offset(5)), .fetch(position(5, lastEpoch: 5, synced: 0), notBefore: nil),
       ])
   }
 
@@ -326,7 +328,7 @@ struct FollowerMachineTests {
     _ = follower.does(.answered(follower.answer(0, count: 3)), .appended(endOffset: Offset(3), lastEpoch: LeaderEpoch(5)))
     // Producers wait for one that is in sync.
     _ = follower.does(.registrationChanged(LeaderHarness.registration(version: 11, inSync: [1, 2])))
-    let position = position(3, lastEpoch: 5)
+    let position = position(3, lastEpoch: 5, synced: 0)
     for wait in [50, 100, 200, 400, 800, 1000, 1000] {
       #expect(follower.does(.appendFailed(.kafkaStorageError)) == [.fetch(position, notBefore: follower.now + .milliseconds(wait))])
     }

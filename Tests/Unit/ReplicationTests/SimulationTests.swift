@@ -42,7 +42,8 @@ struct SimulationTests {
 
     @Test("Every deliberate bug has its case")
     func mutantsAreCovered() {
-      #expect(Set(MutantCase.all.map(\.mutant) + ReadAheadModel.mutants + [InSyncRackTests.mutant]) == Set(Mutant.allCases))
+      let others = ReadAheadModel.mutants + [InSyncRackTests.mutant] + ChangingSettingsTests.promises.keys
+      #expect(Set(MutantCase.all.map(\.mutant) + others) == Set(Mutant.allCases))
     }
   #endif
 }

@@ -113,6 +113,12 @@ public final class ClusterKeys: KeyGroup {
   public let uncleanLeaderElectionIntervalMs: BrokerKey<Duration> = .init(
     "unclean.leader.election.interval.ms", .long, "300000", .atLeast(1), kafka: .has, traits: [.controllerOnly],
     "How often the controller checks for partitions that need an unclean leader election, in milliseconds.")
+  public let brokerMetadataLagMaxMs: BrokerKey<Duration> = .init(
+    "broker.metadata.lag.max.ms", .int, "10000", .atLeast(100), kafka: .lacks, traits: [.controllerOnly],
+    """
+    How long a broker's metadata may stay behind that of half of the other brokers, in milliseconds. The broker then stops leading, and \
+    is fenced 3 s later, until it has caught up.
+    """)
   public let reassignmentTargetTimeoutMs: BrokerKey<Duration> = .init(
     "reassignment.target.timeout.ms", .int, "600000", .atLeast(100), kafka: .lacks, traits: [.controllerOnly],
     """

@@ -209,7 +209,7 @@ private struct MinInSyncReplicasChange {
   }
 
   func candidates(on state: ControllerMachine) -> [PartitionSet] {
-    !state.keepsEligible || (self.topics.isEmpty && self.cluster == nil) ? [] : [state.index.partitionsWithEligible]
+    self.topics.isEmpty && self.cluster == nil ? [] : [state.index.partitionsWithEligible]
   }
 
   func records(for partitions: [TopicIDPartition], on state: ControllerMachine) -> [MetadataChange] {

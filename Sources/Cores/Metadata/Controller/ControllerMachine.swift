@@ -20,6 +20,9 @@ public struct ControllerMachine: Sendable {
   private var catchUpOffsets: [NodeID: Offset] = [:]
   /// Of the last record by which a broker in controlled shutdown lost a partition.
   private var shutdownOffsets: [NodeID: Offset] = [:]
+  /// No config record comes after this offset.
+  public private(set) var configOffset: Offset
+  private(set) var deletedTopics: DeletedTopicNames
   /// The partitions whose current leader was chosen by load. `BalanceLeaders` leaves them alone in that mode.
   private(set) var placedByLoad: PartitionSet = []
   public var mutant: ControllerMutant? {
@@ -33,6 +36,8 @@ public struct ControllerMachine: Sendable {
     self.settings = settings
     self.index = ReplicaIndex(image)
     self.seed = seed
+    self.configOffset = image.offset
+    self.deletedTopics = DeletedTopicNames(unknownUpTo: image.offset)
     for id in self.index.imbalanced where image.partition(id)?.reason == .loadBalance { self.placedByLoad.insert(id) }
     // The records behind the image are not known one by one; they all are at or before its offset.
     for broker in image.brokers {
@@ -54,6 +59,7 @@ public struct ControllerMachine: Sendable {
     try self.image.apply(change, at: offset, into: &delta)
     if let removed {
       self.index.remove(removed)
+      self.deletedTopics.add(removed.name, at: offset)
       return self.placedByLoad.removeTopic(removed.id)
     }
     for transition in delta.transitions[transitionCount...] {
@@ -83,7 +89,8 @@ public struct ControllerMachine: Sendable {
       if let isFenced = change.isFenced { self.noteFencing(change.nodeID, change.epoch, isFenced, offset) }
     case .fenceBroker(let id, let epoch): self.noteFencing(id, epoch, true, offset)
     case .unfenceBroker(let id, let epoch): self.noteFencing(id, epoch, false, offset)
-    case .topic, .partition, .partitionChange, .removeTopic, .config, .featureLevel, .producerIDs, .clearEligibleLeaderReplicas,
+    case .config: self.configOffset = offset
+    case .topic, .partition, .partitionChange, .removeTopic, .featureLevel, .producerIDs, .clearEligibleLeaderReplicas,
       .registerController, .unregisterController, .mirror, .bucket, .receipt, .leaderRestriction, .security, .kafka, .noOp:
       break
     }
@@ -137,8 +144,11 @@ public struct ControllerMachine: Sendable {
   }
 
   /// The offset of the metadata from which on the broker knows of its own registration, of its last fencing and of every leadership
-  /// that it has lost, but by the deletion of a topic. Before that it is not unfenced, and its lease is not renewed.
-  public func catchUpOffset(of broker: NodeID) -> Offset { self.catchUpOffsets[broker] ?? self.image.offset }
+  /// that it has lost, but by the deletion of a topic. Before that it is not unfenced, and its lease is not renewed. A broker whose
+  /// metadata stays late has to reach its peers too.
+  public func catchUpOffset(of broker: NodeID) -> Offset {
+    max(self.catchUpOffsets[broker] ?? self.image.offset, self.sessions.metadataLag.overdueOffset(of: broker) ?? .unknown)
+  }
 
   /// What everybody must have read before a broker in controlled shutdown may go; nil if it is in none.
   public func shutdownOffset(of broker: NodeID) -> Offset? { self.shutdownOffsets[broker] }
@@ -173,6 +183,8 @@ public struct ControllerSettings: Sendable {
   public var allowsTiering: Bool
   /// `controller.max.records.per.step`
   public var sliceSize: Int
+  /// `broker.metadata.lag.max.ms`
+  public var metadataLagMax: Duration
   public var delegationTokens: DelegationTokenConfig
   /// See `CreateInitialUsers`.
   public var initialUsers: [ScramUser] = []
@@ -191,6 +203,7 @@ public struct ControllerSettings: Sendable {
     self.deleteTopicsEnabled = config.deleteTopicsEnabled
     self.allowsTiering = trimmed(staticConfig[Keys.tiering.systemEnable] ?? "").lowercased() == "true"
     self.sliceSize = config.cluster.controllerSliceSize
+    self.metadataLagMax = config.cluster.metadataLagMax
     self.delegationTokens = config.security.delegationTokens
   }
 }

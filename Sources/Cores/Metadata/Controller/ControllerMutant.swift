@@ -49,6 +49,13 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case repairsDuringOutage
   case admitsAnyRack
   case repairsWithoutLimit
+  case electsWithoutComparing
+  case trustsUnregisteredLeader
+  case ignoresUnsyncedTopics
+  case revertDropsCopies
+  case electsUnfinishedCopy
+  case toleratesLateMetadata
+  case recreatesUnseenTopic
 }
 
 /// Whether this build makes the mistake.

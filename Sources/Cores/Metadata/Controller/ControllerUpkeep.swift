@@ -138,7 +138,10 @@ public struct ControllerUpkeep: Sendable {
       let isFull = questions.count == self.settings.uncleanCountMax
       let hasMore = isFull || visited.count == visitsMax
       self.askedUpTo = isFull ? questions.last?.partition : hasMore ? visited.last : nil
-      if !questions.isEmpty { self.mustAskAgain = true }
+      // A comparison can wait for a starting broker, whose session ends without a record.
+      if !questions.isEmpty || visited.contains(where: { state.image.partition($0).map(state.hasStartingReplica) == true }) {
+        self.mustAskAgain = true
+      }
       if hasMore {
         self.uncleanAt = now + Self.roundInterval
       } else {

@@ -50,6 +50,8 @@ public struct CreateTopics: RetriableRequest {
   public var topics: [Topic]
   /// Answer as if, and write nothing.
   public var validateOnly: Bool
+  /// The request fails with BROKER_NOT_AVAILABLE while a broker may have a deleted topic of one of these names.
+  public var awaitsDeletions: Bool = false
   public init(_ topics: [Topic], validateOnly: Bool = false) { (self.topics, self.validateOnly) = (topics, validateOnly) }
 
   /// In the order of the request; a name that comes twice is answered once.
@@ -66,6 +68,9 @@ public struct CreateTopics: RetriableRequest {
   ) throws(ApiError) -> Decision<[TopicResult]> {
     let earlier = Dictionary(applied.map { ($0.name, $0) }) { first, _ in first }
     try self.checkPartitionTotal(state)
+    if self.awaitsDeletions, !self.validateOnly {
+      for topic in self.topics where earlier[topic.name] == nil { try state.checkDeletionIsKnown(of: topic.name) }
+    }
     var generator = state.generator(at: nextOffset)
     var records = BoundedRecords()
     var results: [TopicResult] = []

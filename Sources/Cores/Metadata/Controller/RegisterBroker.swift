@@ -22,6 +22,8 @@ public struct RegisterBroker: ControllerRequest {
   /// The epoch of the registration since which nothing counted as written, by the broker's own default `flush.policy`, before it was
   /// synced; `.unknown` if there is none.
   public var syncedEpoch: BrokerEpoch
+  /// The topics for which it counted unsynced records all the same, whatever their policy is by now.
+  public var unsyncedTopics: Set<KafkaUUID> = []
   /// Empty if the broker keeps none, as Kafka and earlier releases do.
   public var directoryGenerations: [DirectoryGeneration] = []
   public var floatingAddress: FloatingAddress?
@@ -175,6 +177,7 @@ public struct RegisterBroker: ControllerRequest {
 
   /// Whether the topic's records count only once they are synced, on a broker where that is the default.
   private func syncs(_ topic: KafkaUUID, on state: ControllerMachine) -> Bool {
+    if self.unsyncedTopics.contains(topic), !mutates(state.mutant, .ignoresUnsyncedTopics) { return false }
     let image = state.image
     let resources = [image.topic(topic).map { .topic($0.name) }, ConfigResource.broker(self.nodeID), .defaultBroker].compactMap { $0 }
     let policy = resources.lazy.compactMap { image.configs(of: $0)[Keys.topic.flushPolicy.name] }.first

@@ -47,6 +47,7 @@ public struct PartitionChange: Sendable, Hashable {
   public var eligibleLeaderReplicas: [NodeID]?
   public var lastKnownEligibleLeaderReplicas: [NodeID]?
   public var unconfirmedReplicas: [NodeID]?
+  public var suspectReplicas: [NodeID]?
   public var targetReplicationFactor: Int16?
   /// Says nothing about the partition itself: it goes along with the change.
   public var reason: PartitionChangeReason = .unspecified

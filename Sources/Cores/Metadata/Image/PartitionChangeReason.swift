@@ -66,6 +66,8 @@ public enum PartitionChangeReason: Int8, Sendable, Hashable, CaseIterable {
   case rackSpreadRepair = 33
   /// It took one back, because the dead broker returned or the disk of the new replica became nearly full.
   case repairAbandoned = 34
+  /// Every former member of the ISR and ELR stopped uncleanly. Another replica than the last leader had the most records.
+  case mostCompleteLog = 35
 
   public var beginsRepair: Bool { self == .deadBrokerRepair || self == .fullDiskRepair || self == .rackSpreadRepair }
 }

@@ -26,6 +26,9 @@ public struct PartitionImage: Sendable, Hashable {
   /// Of the ELR, those that came back after an unclean stop and have all that counted if their disks are what they were. They lead only
   /// once their logs were compared with those of others.
   public var unconfirmedReplicas: [NodeID] = []
+  /// Members of the ISR or ELR that may have lost unsynced records in an unclean shutdown. They are remembered until records can be
+  /// committed again, because each may still have more than any other replica. See `ReplicaComparison`.
+  public var suspectReplicas: [NodeID] = []
   /// The log directory of each assigned replica, in their order; `.zero` where it is not known (KIP-858).
   public var directories: [KafkaUUID]
   /// The controller adds replicas until there are this many (`GrowInternalTopics`). 0 means that it adds none.
@@ -74,6 +77,7 @@ public struct PartitionImage: Sendable, Hashable {
     }
     if let replicas = change.lastKnownEligibleLeaderReplicas { self.lastKnownEligibleLeaderReplicas = replicas }
     if let replicas = change.unconfirmedReplicas { self.unconfirmedReplicas = replicas }
+    if let replicas = change.suspectReplicas { self.suspectReplicas = replicas }
     if let directories = change.directories { self.directories = directories }
     if let state = change.leaderRecoveryState { self.leaderRecoveryState = state }
     if let leader = change.leader {
@@ -81,6 +85,10 @@ public struct PartitionImage: Sendable, Hashable {
       self.leader = leader
       self.leaderEpoch = LeaderEpoch(self.leaderEpoch.rawValue + 1)
       if leader != .none, self.leaderRecoveryState == .recovering { self.uncleanLeaderEpoch = self.leaderEpoch }
+    }
+    // Kafka's controller and earlier releases do not know this list.
+    if !self.suspectReplicas.isEmpty {
+      self.suspectReplicas = self.suspectReplicas.filter { self.isReplica($0) && !(self.hasLeader && self.inSyncReplicas.contains($0)) }
     }
     self.partitionEpoch = PartitionEpoch(self.partitionEpoch.rawValue + 1)
     self.reason = change.reason

@@ -45,9 +45,10 @@ public struct FollowSourceTopic: ControllerRequest {
         }
         for name in self.shorteningConfigs { mirrored.sourceConfigs[name] = self.configs[name] }
       }
-      try records.append(contentsOf: try self.configRecords(since: mirrored.sourceConfigs, state, nextOffset))
+      var decision: Decision<Void> = try self.configChange(since: mirrored.sourceConfigs, state, nextOffset)
       mirrored.sourceConfigs = self.configs
-      try records.append(.mirror(.topic(mirrored)))
+      decision.close(with: .mirror(.topic(mirrored)))
+      return decision
     } else if settings.includes(topic: self.name), !link.deletedTopics.contains(self.sourceTopicID) {
       let topic: CreateTopics.Topic = .init(
         self.name, numPartitions: self.partitionCount, replicationFactor: self.replicationFactor,
@@ -61,7 +62,7 @@ public struct FollowSourceTopic: ControllerRequest {
     return Decision(records.records, ())
   }
 
-  private func configRecords(since old: ConfigValues, _ state: ControllerMachine, _ offset: Offset) throws(ApiError) -> [MetadataChange] {
+  private func configChange(since old: ConfigValues, _ state: ControllerMachine, _ offset: Offset) throws(ApiError) -> Decision<Void> {
     var changes: [IncrementalAlterConfigs.Change] = []
     let (old, new): (ConfigValues, ConfigValues) = (ConfigOverrides.applied(old), ConfigOverrides.applied(self.configs))
     for pair in old.pairs where new[pair.name] == nil { changes.append(.init(pair.name, .delete, nil)) }
@@ -69,7 +70,7 @@ public struct FollowSourceTopic: ControllerRequest {
     let request: IncrementalAlterConfigs = IncrementalAlterConfigs([.init(.topic(self.name), changes)])
     let decision: Decision<[AlterConfigsResult]> = try request.decide(on: state, nextOffset: offset)
     if let error = decision.response.first?.error { throw error }
-    return decision.records
+    return decision.responding(())
   }
 }
 

@@ -22,12 +22,13 @@ public struct BrokerLifecycleMachine: Sendable {
   /// By the last answer. A broker is registered fenced.
   public private(set) var isFenced = true
   public private(set) var lease = BrokerLease.none
+  public private(set) var deletionPermit: DeletionPermit = DeletionPermit()
   /// The session timeout of the controller that last responded; zero before that.
   private var controllerSession: Duration = .zero
   #if APUS_MUTANTS
     public var mutant: Mutant? {
       get { self.lease.mutant }
-      set { self.lease.mutant = newValue }
+      set { (self.lease.mutant, self.deletionPermit.mutant) = (newValue, newValue) }
     }
   #endif
 
@@ -101,6 +102,7 @@ public struct BrokerLifecycleMachine: Sendable {
       let isNews = offset > self.metadataOffset
       self.metadataOffset = max(self.metadataOffset, offset)
       self.knownEpoch = knownEpoch
+      self.deletionPermit.noteApplied(self.metadataOffset)
       if !self.isOver, let grant = self.withheld.release(upTo: self.metadataOffset) { self.renewLease(by: grant, now, into: &effects) }
       // Being unfenced, and being let go, may wait for just this.
       if isNews, self.isFenced || self.leaving != nil, self.beats.isEmpty, self.beatAt != nil { self.beatAt = now }
@@ -299,6 +301,7 @@ public struct BrokerLifecycleMachine: Sendable {
     _ answer: HeartbeatAnswer, of beat: Beat, _ now: Instant, into effects: inout [BrokerLifecycleEffect]
   ) {
     self.controllerSession = answer.session ?? self.settings.kafkaSession
+    self.deletionPermit.note(answer, now: now)
     // Only a routine heartbeat is postponed, never one that is due early because it has something to report.
     if answer.session == nil, self.leaving == nil, self.beatAt == beat.sentAt + self.settings.heartbeatInterval {
       self.beatAt = beat.sentAt + self.settings.kafkaHeartbeatInterval

@@ -90,6 +90,10 @@ public struct HeartbeatAnswer: Sendable, Hashable {
   public var session: Duration?
   /// The answer gives a lease only once the metadata are applied up to here; `unknown`: they are far enough.
   public var catchUpOffset: Offset
+  /// Of the latest config change; `unknown` if the controller does not say.
+  public var configOffset: Offset = .unknown
+  /// The latest wall clock of another node. 0 means that none is known yet, and `none` that none will be.
+  public var peerClock: Timestamp = .none
   public init(isFenced: Bool, shouldShutDown: Bool = false, session: Duration? = nil, catchUpOffset: Offset = .unknown) {
     (self.isFenced, self.shouldShutDown, self.session, self.catchUpOffset) = (isFenced, shouldShutDown, session, catchUpOffset)
   }

@@ -7,7 +7,7 @@ import Peers
 import Storage
 import Wire
 
-/// DeleteRecords (KIP-107): moves the start of logs forward, and answers when all live replicas have done so.
+/// DeleteRecords (KIP-107): moves the start of logs forward, and answers when every replica that lives or could be elected has stored that.
 final class DeleteRecordsApi: Sendable {
   private let node: NodeContext
   private let cache: MetadataCache
@@ -28,7 +28,7 @@ final class DeleteRecordsApi: Sendable {
   func handleDeleteRecords(_ context: RequestContext, _ request: DeleteRecordsRequest) {
     let catalog = self.cache.catalog
     var response = DeleteRecordsResponse()
-    var (waits, deleted): ([Place], [Place]) = ([], [])
+    var deleted: [Place] = []
     var offsets = TopicEntries<Int64>()
     for topic in request.topics {
       for asked in topic.partitions { offsets.set(asked.offset, topic: topic.name, partition: asked.partitionIndex) }
@@ -51,9 +51,6 @@ final class DeleteRecordsApi: Sendable {
         case .success(let start):
           if case .success(let partition) = found {
             deleted.append(.init(partition: partition, offset: start, topicIndex: response.topics.count, partitionIndex: index))
-            let low = partition.lowWatermark
-            if low >= start { return .init(partitionIndex: asked.index, lowWatermark: low.rawValue) }
-            waits.append(.init(partition: partition, offset: start, topicIndex: response.topics.count, partitionIndex: index))
           }
           return .init(partitionIndex: asked.index, lowWatermark: start.rawValue)
         case .failure(let refusal): return .init(partitionIndex: asked.index, lowWatermark: -1, errorCode: refusal.code)
@@ -63,12 +60,13 @@ final class DeleteRecordsApi: Sendable {
     }
     if deleted.isEmpty { return context.respond(response) }
     // The new log start offsets must survive a crash.
-    self.node.environment.submit(to: .follower(worker: 0)) { [response, waits, deleted] in
-      var (response, waits) = (response, waits)
+    self.node.environment.submit(to: .follower(worker: 0)) { [response, deleted] in
+      var (response, waits) = (response, deleted)
       for place in deleted where !self.node.environment.makes(.leavesDeletionUnstored) {
         do throws(StorageError) { try place.partition.surroundings.directory.store.writeCheckpoints() } catch {
-          // Deleting records is how a full disk gets room.
-          if case .disk(let cause) = error, cause.kind == .noSpace { continue }
+          // On a full disk, the deleted segments have to go first. The client's retry then succeeds.
+          place.partition.surroundings.tiering.applyRetention(to: place.partition) {}
+          response.topics[place.topicIndex].partitions[place.partitionIndex].lowWatermark = -1
           response.topics[place.topicIndex].partitions[place.partitionIndex].errorCode = .kafkaStorageError
           waits.removeAll { $0.partition === place.partition }
         }
@@ -94,8 +92,7 @@ final class DeleteRecordsApi: Sendable {
       if isTimedOut { for (place, waiter) in zip(places, waiters) { place.partition.cancelLowWatermark(waiter) } }
       context.respond(response)
     }
-    if timeout <= .zero { return operation.expire() }
-    operation.expire(after: timeout, on: self.node)
     for (place, waiter) in zip(places, waiters) { place.partition.awaitLowWatermark(waiter, place.offset) }
+    if timeout <= .zero { operation.expire() } else { operation.expire(after: timeout, on: self.node) }
   }
 }

@@ -2,6 +2,7 @@ import Environment
 import LogCore
 import Metadata
 import Model
+import Replication
 import Storage
 import Synchronization
 import Wire
@@ -52,19 +53,26 @@ final class ReplicaLogInfoApi: Sendable {
       return .init(
         partition: id, lastWrittenLeaderEpoch: info.lastEpoch.rawValue,
         currentLeaderEpoch: catalog.image.topic(topic)?[PartitionID(id)]?.leaderEpoch.rawValue ?? -1, logEndOffset: info.end.rawValue,
-        errorCode: .none, highWatermark: info.highWatermark.rawValue, committedLeaderEpoch: info.committedEpoch.rawValue)
+        errorCode: .none, highWatermark: info.highWatermark.rawValue, committedLeaderEpoch: info.committedEpoch.rawValue,
+        epochEnds: info.epochEnds.map { .init(epoch: $0.epoch.rawValue, endOffset: $0.endOffset.rawValue) })
     }
+  }
+
+  private static func epochEnds(of log: PartitionLog) -> [EpochEnd] {
+    let entries: [LeaderEpochCache.Entry] = log.leaderEpochs.entries.filter { $0.startOffset < log.logEndOffset }
+    let ends: [Offset] = entries.dropFirst().map(\.startOffset) + [log.logEndOffset]
+    return zip(entries, ends).suffix(UncleanElections.epochEndsMax).map { EpochEnd(epoch: $0.epoch, endOffset: $1) }
   }
 
   /// Where the replica's log ends, whoever leads, and up to where it knows it to be committed; nil once its disk has failed.
   private static func positions(
     of partition: Partition
-  ) -> (lastEpoch: LeaderEpoch, end: Offset, highWatermark: Offset, committedEpoch: LeaderEpoch)? {
+  ) -> (lastEpoch: LeaderEpoch, end: Offset, highWatermark: Offset, committedEpoch: LeaderEpoch, epochEnds: [EpochEnd])? {
     let highWatermark = partition.highWatermark
     return partition.state.withLock { state in
       guard state.log.state == .online, !state.hasFailed else { return nil }
       let committed = highWatermark > state.log.logStartOffset ? state.log.leaderEpochs.epoch(at: highWatermark + -1) : nil
-      return (Partition.lastEpoch(state.log), state.log.logEndOffset, highWatermark, committed ?? .unknown)
+      return (Partition.lastEpoch(state.log), state.log.logEndOffset, highWatermark, committed ?? .unknown, Self.epochEnds(of: state.log))
     }
   }
 }

@@ -32,7 +32,7 @@ final class ControllerApis: Sendable {
     let decisions = ControllerDecisions(node: node, controller: controller)
     self.raft = RaftApis(node: node, quorum: quorum, rejector: rejector, metadataLog: common.metadataLog)
     self.quorumAdmin = QuorumAdminApis(node: node, quorum: quorum, rejector: rejector, decisions: decisions)
-    self.heartbeats = BrokerHeartbeatApi(controller: controller, rejector: rejector)
+    self.heartbeats = BrokerHeartbeatApi(node: node, controller: controller, rejector: rejector)
     self.registrations = RegistrationApis(controller: controller, rejector: rejector, decisions: decisions)
     self.replicaState = ReplicaStateApis(rejector: rejector, decisions: decisions)
     self.partitionAdmin = PartitionAdminApis(controller: controller, decisions: decisions, staticConfig: node.staticConfig)

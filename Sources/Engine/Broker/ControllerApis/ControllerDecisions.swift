@@ -1,3 +1,4 @@
+import Base
 import Controller
 import Environment
 import Metadata
@@ -31,6 +32,23 @@ final class ControllerDecisions: Sendable {
     answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
   ) {
     self.decide(Deduplicated(request, id: context.requestID), for: context, timeoutMs: timeoutMs, answer: answer)
+  }
+
+  /// Like `decideOnce`, but decides again while the request fails with BROKER_NOT_AVAILABLE, and then reports that as a timeout.
+  func decideWhenBrokersAreReady<Request: RetriableRequest>(
+    _ request: Request, for context: RequestContext, timeoutMs: Int32,
+    answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
+  ) {
+    let environment: any Environment = self.node.environment
+    let (start, pause): (Instant, Duration) = (environment.now(), .milliseconds(20))
+    self.decideOnce(request, for: context, timeoutMs: timeoutMs) { result in
+      guard case .failure(let error) = result, error.code == .brokerNotAvailable else { return answer(result) }
+      let leftMs: Int64 = Int64(timeoutMs) - (environment.now() - start + pause).wholeMilliseconds
+      guard leftMs > pause.wholeMilliseconds else { return answer(.failure(ApiError(.requestTimedOut, error.message ?? ""))) }
+      _ = environment.schedule(after: pause) {
+        self.decideWhenBrokersAreReady(request, for: context, timeoutMs: Int32(leftMs), answer: answer)
+      }
+    }
   }
 
   /// Like `decideOnce`, but first confirms with the quorum that this node is still the active controller.

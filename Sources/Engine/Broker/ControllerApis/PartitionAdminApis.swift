@@ -115,11 +115,11 @@ final class PartitionAdminApis: Sendable {
     let query = ListPartitionReassignments(
       request.topics?.map { topic in .init(topic.name, topic.partitionIndexes.map { PartitionID($0) }) })
     let call = self.decisions.operation(for: context, timeoutMs: request.timeoutMs) {
-      (result: Result<([ListPartitionReassignments.Ongoing], [NodeID: Int]), ApiError>) in
+      (result: Result<([ListPartitionReassignments.Ongoing], [NodeID: Int], [NodeID]), ApiError>) in
       switch result {
       case .failure(let error):
         context.reject(request, error)
-      case .success(let (ongoing, replicaCounts)):
+      case .success(let (ongoing, replicaCounts, lateBrokers)):
         var response = Self.reassignments(ongoing)
         let image = self.controller.image
         for broker in image.brokers where request.includeLoad > 0 {
@@ -128,6 +128,7 @@ final class PartitionAdminApis: Sendable {
           var load = ListPartitionReassignmentsResponse.BrokerLoad(restriction, latest, includesPartitions: request.includeLoad > 1)
           (load.decommissioning, load.cordoned) = (restriction.isDecommissioning, image.isCordoned(broker.nodeID))
           load.replicaCount = Int32(clamping: replicaCounts[broker.nodeID] ?? -1)
+          load.hasLateMetadata = lateBrokers.contains(broker.nodeID)
           response.brokerLoads.append(load)
         }
         if request.includeLoad > 0 {
@@ -138,7 +139,8 @@ final class PartitionAdminApis: Sendable {
       }
     }
     self.controller.read(
-      { (query.answer(from: $0), $0.replicaCounts) }, size: { $0.index.reassigning.count }, completion: { call.complete($0) })
+      { (query.answer(from: $0), $0.replicaCounts, $0.brokersWithLateMetadata) }, size: { $0.index.reassigning.count },
+      completion: { call.complete($0) })
   }
 
   private func describeRepairs(_ image: MetadataImage, _ response: inout ListPartitionReassignmentsResponse) {

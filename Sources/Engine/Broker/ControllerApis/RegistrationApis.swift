@@ -51,6 +51,7 @@ final class RegistrationApis: Sendable {
       rack: request.rack, logDirectories: request.logDirs, previousEpoch: BrokerEpoch(request.previousBrokerEpoch),
       syncedEpoch: BrokerEpoch(request.syncedBrokerEpoch))
     registration.directoryGenerations = request.logDirGenerations.map { DirectoryGeneration($0.id, $0.generation) }
+    registration.unsyncedTopics = Set(request.unsyncedTopics)
     registration.floatingAddress = FloatingAddress(request.floatingAddress)
     if registration.floatingAddress == nil, !request.floatingAddress.isEmpty {
       throw ApiError(.invalidRegistration, "The floating address is not of the form IP/PREFIX.")

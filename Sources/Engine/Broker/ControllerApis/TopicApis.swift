@@ -19,8 +19,9 @@ final class TopicApis: Sendable {
     let (allowed, denied) = context.access?.split(request) ?? (request, [])
     let (request, charge) = self.mutations.admit(allowed, context)
     let topics = request.topics.map { CreateTopics.Topic($0) }
-    self.decisions.decideOnce(CreateTopics(topics, validateOnly: request.validateOnly), for: context, timeoutMs: request.timeoutMs) {
-      result in
+    var creation: CreateTopics = CreateTopics(topics, validateOnly: request.validateOnly)
+    creation.awaitsDeletions = true
+    self.decisions.decideWhenBrokersAreReady(creation, for: context, timeoutMs: request.timeoutMs) { result in
       var response = CreateTopicsResponse()
       switch result {
       case .success(let results): response.topics = results.map(Self.createdTopic)

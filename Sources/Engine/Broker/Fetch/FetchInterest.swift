@@ -20,6 +20,8 @@ public struct FetchInterest: Hashable, Sendable {
   public var logStartOffset: Offset
   /// A follower's: see `FetchPosition.isContinuation`.
   public var isContinuation: Bool = false
+  /// A follower's: see `FetchPosition.syncedOffset`. `unknown` if all is synced.
+  public var syncedOffset: Offset = .unknown
   /// Its place in the session it came from, or else in its request.
   public var slot = 0
 

@@ -2,6 +2,7 @@ import Environment
 import LogCore
 import Model
 import NIOCore
+import Replication
 import Storage
 import Wire
 
@@ -39,6 +40,9 @@ struct FetchRead: Sendable {
   var readRange: Range<Offset>?
   var owesOffsets = false
   var mayDelayOffsets = false
+  /// For a follower: see `FetchAnswer`.
+  var mustSync: Bool = false
+  var compaction: CompactionMarks?
   /// For a follower that is not in sync: what of the records counts against the quota, and whether there are some that it holds back.
   var throttledByteCount = 0
   var isHeldBack = false

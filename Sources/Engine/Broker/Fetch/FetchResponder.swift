@@ -160,6 +160,10 @@ final class FetchResponder: Sendable {
       data.divergingEpoch = .init(epoch: divergence.epoch.rawValue, endOffset: divergence.endOffset.rawValue)
     }
     if let range = read.readRange { (data.readOffset, data.readEndOffset) = (range.lowerBound.rawValue, range.upperBound.rawValue) }
+    data.mustSync = read.mustSync
+    if let marks = read.compaction {
+      data.compactions = [.init(compactedEnd: marks.compactedEnd.rawValue, removedTombstonesEnd: marks.removedTombstonesEnd.rawValue)]
+    }
     data.preferredReadReplica = read.preferredReadReplica?.rawValue ?? -1
     if context.version >= 16, !target.isPrompt, read.error == .notLeaderOrFollower || read.error == .fencedLeaderEpoch,
       let hint = self.cache.leaderHint(target.interest.topic, target.interest.partition)

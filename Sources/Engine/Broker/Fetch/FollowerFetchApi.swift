@@ -40,6 +40,7 @@ final class FollowerFetchApi: Sendable {
     for topic in request.topics {
       for partition in topic.partitions {
         interests[index].isContinuation = partition.isContinuation
+        interests[index].syncedOffset = Offset(partition.syncedOffset)
         index += 1
       }
     }

@@ -21,6 +21,8 @@ final class LogManager: Sendable {
   let strays: StrayLogs
   let format: LogFormatSwitch
   let rosters: DirectoryRosters
+  let unsyncedTopics: UnsyncedTopics
+  private let isRetentionPostponed: Atomic<Bool> = Atomic(false)
 
   init(node: NodeContext, cache: MetadataCache, quorum: RaftDriver, directories: ServedDirectories) {
     self.node = node
@@ -34,6 +36,7 @@ final class LogManager: Sendable {
     self.remover = LogRemover(node: node, directories: directories, background: background)
     self.format = LogFormatSwitch(node: node, directories: directories)
     self.rosters = DirectoryRosters(node: node, directories: directories, quorum: quorum)
+    self.unsyncedTopics = UnsyncedTopics(node: node, cache: cache, store: directories.metadata.store, background: background)
     self.strays = StrayLogs(node: node, directories: directories)
   }
 
@@ -55,6 +58,7 @@ final class LogManager: Sendable {
     self.background.every(self.node.config.highWatermarkCheckpointInterval) {
       self.writeCheckpoints()
       self.quorum.checkpoint()
+      self.unsyncedTopics.prune()
     }
     self.background.every(self.node.config.recoveryPointCheckpointInterval) { self.moveRecoveryPoints() }
     self.background.every(self.node.config.logStartOffsetCheckpointInterval) { self.writeCheckpoints() }
@@ -90,11 +94,20 @@ final class LogManager: Sendable {
   }
 
   private func applyRetention() {
+    var isPostponed: Bool = false
     for partition in self.cache.catalog.hostedPartitions {
       if self.node.isShuttingDown { return }
-      LogRetention(partition).run(self.remover)
+      let retention: LogRetention = LogRetention(partition)
+      isPostponed = isPostponed || retention.awaitsPermit
+      retention.run(self.remover)
     }
     self.reportNotices()
+    // The next regular check can be minutes away.
+    guard isPostponed, !self.isRetentionPostponed.exchange(true, ordering: .relaxed) else { return }
+    self.background.after(.seconds(1)) {
+      self.isRetentionPostponed.store(false, ordering: .relaxed)
+      self.applyRetention()
+    }
   }
 
   private static var noticeInterval: Duration { .seconds(15) }
@@ -152,10 +165,10 @@ final class LogManager: Sendable {
     }
   }
 
-  /// For the next registration, after a stop that nobody could prepare. A topic with a `flush.policy` of its own is the controller's care,
-  /// which knows of it; it does not know what this node was started with.
+  /// For the next registration, after a stop that nobody could prepare. `UnsyncedTopics` lists the exceptions, unless the
+  /// node was started with `flush.policy=os`.
   func noteSynced(since epoch: BrokerEpoch) {
-    guard self.node.staticConfig[Keys.topic.flushPolicy.brokerName] ?? "fsync" == "fsync" else { return }
+    guard self.node.config.topicDefaults.flushPolicy == .fsync else { return }
     for directory in self.directories.all { self.noteSynced(since: epoch, in: directory, waited: nil) }
   }
 

@@ -22,7 +22,7 @@ final class ServedDirectory: Sendable {
   let leftovers: LeftoverLogs
   /// It is in `cordoned.log.dirs`, and gets no new replicas.
   let isCordoned: Atomic<Bool> = Atomic(false)
-  private let isCheckpointQueued: Atomic<Bool> = Atomic(false)
+  let logStarts: LogStartRecorder.Queue = LogStartRecorder.Queue()
   /// Held while the names are synced, so that nobody goes on before they are.
   private let hasUnsyncedRename = Mutex(false)
   private let registered: Mutex<DirectoryGeneration>
@@ -42,15 +42,6 @@ final class ServedDirectory: Sendable {
   var generation: DirectoryGeneration {
     get { self.registered.withLock { $0 } }
     set { self.registered.withLock { $0 = newValue } }
-  }
-
-  /// Has the checkpoint files written now. If that fails, the periodic write reports it.
-  func requestCheckpoint(_ environment: any Environment) {
-    if self.isCheckpointQueued.exchange(true, ordering: .acquiringAndReleasing) { return }
-    environment.submit(to: .follower(worker: 0)) {
-      self.isCheckpointQueued.store(false, ordering: .sequentiallyConsistent)
-      if !self.health.hasFailed { try? self.store.writeCheckpoints() }
-    }
   }
 
   /// A partition's directory has lost its name, which a loss of power may yet undo.

@@ -42,6 +42,8 @@ final class BrokerLifecycleManager: Sendable {
     var previousEpoch: BrokerEpoch
     /// The epoch since which nothing that counted can be missing, however it stopped; `unknown` if that is not sure.
     var syncedEpoch: BrokerEpoch
+    /// The topics that `syncedEpoch` does not cover.
+    var unsyncedTopics: [KafkaUUID] = []
     var floatingAddress: FloatingAddress?
   }
   private struct State: Sendable {
@@ -112,6 +114,7 @@ final class BrokerLifecycleManager: Sendable {
       var effects: [BrokerLifecycleEffect] = []
       state.machine.handle(input, now: now, into: &effects)
       for case .heartbeat(let heartbeat) in effects { state.unsentHeartbeats.append(heartbeat) }
+      self.lease.update(state.machine.deletionPermit)
       isRevived = self.updateLease(state, now)
       self.arm(&state, now)
       return (effects, state.hooks)
@@ -184,6 +187,7 @@ final class BrokerLifecycleManager: Sendable {
     request.logDirs = request.logDirGenerations.map { $0.id }
     request.previousBrokerEpoch = identity.previousEpoch.rawValue
     request.syncedBrokerEpoch = identity.syncedEpoch.rawValue
+    request.unsyncedTopics = identity.unsyncedTopics
     self.channel.call(request, timeout: Self.registrationTimeout) { result in
       let outcome: RegistrationOutcome =
         switch result {
@@ -209,6 +213,16 @@ final class BrokerLifecycleManager: Sendable {
     }
   }
 
+  private static func answer(_ response: BrokerHeartbeatResponse, isAlone: Bool) -> HeartbeatAnswer {
+    var answer: HeartbeatAnswer = .init(
+      isFenced: response.isFenced, shouldShutDown: response.shouldShutDown,
+      session: response.sessionTimeoutMs > 0 ? .milliseconds(Int64(response.sessionTimeoutMs)) : nil,
+      catchUpOffset: isAlone ? .unknown : Offset(response.catchUpOffset))
+    answer.configOffset = Offset(response.configOffset)
+    answer.peerClock = Timestamp(response.peerClockMs)
+    return answer
+  }
+
   private func beat(_ heartbeat: BrokerLifecycleHeartbeat) {
     var request = BrokerHeartbeatRequest(
       brokerId: self.identity.nodeID.rawValue, brokerEpoch: heartbeat.epoch.rawValue,
@@ -216,6 +230,7 @@ final class BrokerLifecycleManager: Sendable {
     request.loadReports = self.loadReports.take(now: self.environment.now())
     request.offlineLogDirs = heartbeat.offlineDirectories
     request.fullLogDirs = heartbeat.fullDirectories
+    request.wallClockMs = self.environment.wallClock().rawValue
     let (hooks, registered): (Hooks?, [KafkaUUID]) = self.state.withLock { ($0.hooks, $0.registeredDirectories) }
     // A Kafka controller rejects the whole heartbeat if a cordoned directory is not in the registration.
     let cordoned = (hooks?.cordonedDirectories() ?? []).filter { registered.contains($0) && !heartbeat.offlineDirectories.contains($0) }
@@ -229,11 +244,7 @@ final class BrokerLifecycleManager: Sendable {
       let outcome: BeatOutcome =
         switch result {
         case .success(let response) where response.errorCode == .none:
-          .answered(
-            HeartbeatAnswer(
-              isFenced: response.isFenced, shouldShutDown: response.shouldShutDown,
-              session: response.sessionTimeoutMs > 0 ? .milliseconds(Int64(response.sessionTimeoutMs)) : nil,
-              catchUpOffset: isAlone ? .unknown : Offset(response.catchUpOffset)))
+          .answered(Self.answer(response, isAlone: isAlone))
         case .success(let response): .refused(response.errorCode)
         case .failure: .noAnswer
         }

@@ -1,4 +1,5 @@
 import Base
+import Environment
 import Replication
 import Synchronization
 
@@ -9,12 +10,21 @@ public final class ServingLease: Sendable {
   /// That of `lease`, in nanoseconds, so that reading takes no lock.
   private let expiry: Atomic<Int64>
 
+  private let permit: Mutex<DeletionPermit> = Mutex(DeletionPermit())
+
   public init(_ initial: BrokerLease) {
     self.lease = Mutex(initial)
     self.expiry = Atomic(initial.expiry.nanoseconds)
   }
 
   public var current: BrokerLease { BrokerLease(expiry: Instant(nanoseconds: self.expiry.load(ordering: .sequentiallyConsistent))) }
+
+  /// The time by which retention and compaction may delete records now; nil if they may not.
+  func deletionTime(_ environment: any Environment) -> DeletionPermit.Time? {
+    self.permit.withLock { $0 }.time(wallClock: environment.wallClock(), now: environment.now(), lease: self.current)
+  }
+
+  func update(_ permit: DeletionPermit) { self.permit.withLock { $0 = permit } }
 
   /// Changes the lease; returns what it is afterwards.
   @discardableResult

@@ -50,9 +50,7 @@ extension Partition {
       return FollowerLogWriter(self).append(records ?? ByteBuffer(), of: answer, &state, &effects)
     case .advanceLogStart(let offset):
       do throws(StorageError) {
-        try state.log.advanceLogStart(to: offset)
-        // Deleted records must not return after a crash.
-        self.surroundings.directory.requestCheckpoint(self.environment)
+        try LogStartRecorder(self).advance(to: offset, &state)
         return .logStartAdvanced(to: state.log.logStartOffset)
       } catch {
         effects.failure = error

@@ -79,9 +79,10 @@ extension Partition {
       self.surroundings.proposals.withdraw(self.key)
       var follower = Follower(
         node: self.node, settings: state.settings.follower, log: state.positions(highWatermark: state.highWatermark),
-        lastEpoch: Self.lastEpoch(state.log))
+        lastEpoch: Self.lastEpoch(state.log), storedLogStartOffset: state.logStart.stored)
       Self.injectMutant(into: &follower, self.environment)
       state.replica.becomeFollower(follower)
+      LogStartRecorder(self).storeIfNeeded(&state)
     }
     state.replica.follow(registration)
     self.handle(Follower.Input.registrationChanged(registration), &state, &effects)

@@ -73,11 +73,14 @@ final class Partition: Sendable {
     var flusher: PartitionFlusher.State = .init()
     var tiering: PartitionTiering.State = .init()
     var mirror: MirrorTruncation.State = .init()
+    var logStart: LogStartRecorder.State
+    var unsynced: UnsyncedTopics.PartitionState = .init()
 
     init(log: PartitionLog, replica: ReplicaState<Waiter>, settings: PartitionSettings, sampler: CommitSampler) {
       self.log = log
       self.replica = replica
       self.sampler = sampler
+      self.logStart = LogStartRecorder.State(stored: log.logStartOffset)
       self.settings = settings
       self.quotas = settings.quotas(of: log.topicPartition.partition, on: replica.leader.node)
     }
@@ -155,6 +158,8 @@ final class Partition: Sendable {
     self.environment = surroundings.environment
     self.surroundings = surroundings
     self.events = surroundings.events
+    var (settings, unsynced): (PartitionSettings, UnsyncedTopics.PartitionState) = (settings, .init())
+    surroundings.unsyncedTopics.restrict(&settings, of: topicID, &unsynced)
     let positions = LogPositions(
       logStartOffset: log.logStartOffset, logEndOffset: log.logEndOffset, flushedOffset: log.flushedOffset,
       highWatermark: checkpointedHighWatermark ?? log.logStartOffset)
@@ -166,12 +171,16 @@ final class Partition: Sendable {
     var leader = Machine(node: surroundings.node, registration: registration, settings: settings.leader, log: positions, now: now)
     var none: [Machine.Effect] = []
     leader.handle(.resigned(.notLeaderOrFollower), now: now, lease: .none, into: &none)
-    var follower = Follower(node: surroundings.node, settings: settings.follower, log: positions, lastEpoch: Self.lastEpoch(log))
+    var follower = Follower(
+      node: surroundings.node, settings: settings.follower, log: positions, lastEpoch: Self.lastEpoch(log),
+      storedLogStartOffset: log.logStartOffset)
     Self.injectMutant(into: &leader, surroundings.environment)
     Self.injectMutant(into: &follower, surroundings.environment)
     let replica = ReplicaState(follower: follower, resignedLeader: leader)
     let sampler = CommitSampler(surroundings.directory.commitLatencies)
-    self.state = Mutex(State(log: log, replica: replica, settings: settings, sampler: sampler))
+    var state: State = State(log: log, replica: replica, settings: settings, sampler: sampler)
+    state.unsynced = unsynced
+    self.state = Mutex(state)
   }
 
   static func injectMutant(into leader: inout Machine, _ environment: any Environment) {
@@ -187,9 +196,20 @@ final class Partition: Sendable {
   }
 
   /// A changed configuration takes effect with the next append.
-  func configure(_ settings: PartitionSettings) {
+  ///
+  /// - Parameter epoch: of the partition in the metadata that has these settings, if the partition has yet to be told of it.
+  func configure(_ settings: PartitionSettings, in epoch: PartitionEpoch? = nil) {
+    self.configure(in: epoch) { _ in settings }
+  }
+
+  /// Applies the settings that `change` returns, if any. It runs under the lock.
+  func configure(in epoch: PartitionEpoch? = nil, _ change: (inout State) -> PartitionSettings?) {
     let (isThrottled, isReleased) = self.step { state, effects -> (Bool?, Bool) in
+      guard var settings = change(&state) else { return (nil, false) }
+      if let epoch, state.role == .leader { self.handle(.registrationAnnounced(epoch), &state, &effects) }
       let (old, oldQuotas) = (state.settings, state.quotas)
+      if old.leader.flushPolicy.durability == .written { state.unsynced.countedEnd = state.log.logEndOffset }
+      self.surroundings.unsyncedTopics.restrict(&settings, of: self.topicID, &state.unsynced)
       state.configure(settings)
       PartitionTiering(self).attachIfNeeded(&state)
       switch state.role {
@@ -422,7 +442,7 @@ final class Partition: Sendable {
 
   // MARK: - Waiting for deletions
 
-  /// Where the log starts on every live replica.
+  /// Where the log starts on every replica that lives or could be elected.
   var lowWatermark: Offset { self.state.withLock { $0.replica.leader.lowWatermark } }
 
   func awaitLowWatermark(_ waiter: Waiter, _ offset: Offset) {

@@ -15,4 +15,5 @@ struct PartitionSurroundings: Sendable {
   var scrubber: LogScrubber
   var events: any BrokerEvents
   var tiering: TieredStorage
+  var unsyncedTopics: UnsyncedTopics
 }

@@ -14,10 +14,11 @@ final class PartitionFactory: Sendable {
   private let topicSettings: TopicSettings
   private let replicator: Replicator
   private let tiering: TieredStorage
+  private let unsyncedTopics: UnsyncedTopics
 
   init(
     node: NodeContext, directories: ServedDirectories, directoryAssignments: DirectoryAssignments, strays: StrayLogs,
-    topicSettings: TopicSettings, replicator: Replicator, tiering: TieredStorage
+    topicSettings: TopicSettings, replicator: Replicator, tiering: TieredStorage, unsyncedTopics: UnsyncedTopics
   ) {
     self.node = node
     self.directories = directories
@@ -26,6 +27,7 @@ final class PartitionFactory: Sendable {
     self.topicSettings = topicSettings
     self.replicator = replicator
     self.tiering = tiering
+    self.unsyncedTopics = unsyncedTopics
   }
 
   /// The partition that `open` puts into service, or the place of one that is out of it.
@@ -105,9 +107,10 @@ final class PartitionFactory: Sendable {
     // Loaded here, on a lane, so that no produce or fetch has to. If it fails, the first request that needs it tries again and reports why.
     var log = log
     _ = try? log.producerTable()
+    if settings.leader.flushPolicy.durability == .written { self.unsyncedTopics.add(topicID) }
     return Partition(
       topicID: topicID, log: log, image: image, settings: settings, checkpointedHighWatermark: highWatermark,
-      surroundings: self.replicator.surroundings(directory, tiering: self.tiering))
+      surroundings: self.replicator.surroundings(directory, tiering: self.tiering, unsyncedTopics: self.unsyncedTopics))
   }
 
   /// Makes a partition the leader or a follower. Uses no disk.

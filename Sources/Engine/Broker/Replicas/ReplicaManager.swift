@@ -112,7 +112,9 @@ final class ReplicaManager: Sendable {
   ) -> HostedTopic? {
     let isReconfigured = existing.map { $0.config != config } ?? true
     if let existing, isReconfigured {
-      for partition in existing.hostedPartitions { partition.configure(self.topicSettings.settings(config)) }
+      for partition in existing.hostedPartitions {
+        partition.configure(self.topicSettings.settings(config), in: topic[partition.key.partition]?.partitionEpoch)
+      }
     }
     var slots: [HostedTopic.Slot] = existing?.slots ?? []
     var hasOtherSlots = existing == nil

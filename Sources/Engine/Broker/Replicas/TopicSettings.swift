@@ -25,6 +25,8 @@ final class TopicSettings: Sendable {
     var defaults: TopicConfig = defaults
     // No record should reach the store long before its schema.
     if name == TopicName.schemas { defaults.remoteUploadInterval = .zero }
+    // A topic that syncs depends on these for its transactions, offsets and schemas. So only an override of their own stops their syncs.
+    if TopicName.isInternal(name) || name == TopicName.schemas { defaults.flushPolicy = .fsync }
     var config: TopicConfig = self.resolve(name, image, defaults)
     if name == TopicName.schemas {
       // A mistake, or a mirror's `--config`, must neither reject nor expire the registry's records.

@@ -267,6 +267,7 @@ final class ReplicaFetcher: Expirable {
         fetchOffset: position.fetchOffset.rawValue, lastFetchedEpoch: position.lastFetchedEpoch.rawValue,
         logStartOffset: position.logStartOffset.rawValue, partitionMaxBytes: Int32(clamping: self.settings.partitionBytesMax))
       partition.isContinuation = position.isContinuation
+      partition.syncedOffset = position.syncedOffset?.rawValue ?? -1
       // Most requests name one topic, and need no table.
       if let place = request.topics.first?.topicId == item.key.topicID ? 0 : places[item.key.topicID] {
         request.topics[place].partitions.append(partition)

@@ -96,11 +96,11 @@ final class Replicator: Sendable {
     }
   }
 
-  func surroundings(_ directory: ServedDirectory, tiering: TieredStorage) -> PartitionSurroundings {
+  func surroundings(_ directory: ServedDirectory, tiering: TieredStorage, unsyncedTopics: UnsyncedTopics) -> PartitionSurroundings {
     PartitionSurroundings(
       node: self.node.config.nodeID, environment: self.node.environment, directory: directory, deadlines: self.node.deadlines,
       lease: self.lease,
       leaseWaits: self.leaseWaits, proposals: self.proposals, fetchers: self.fetchers, leaderThrottle: self.leaderThrottle,
-      scrubber: self.scrubber, events: self.node.events, tiering: tiering)
+      scrubber: self.scrubber, events: self.node.events, tiering: tiering, unsyncedTopics: unsyncedTopics)
   }
 }

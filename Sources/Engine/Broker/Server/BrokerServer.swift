@@ -32,7 +32,7 @@ final class BrokerServer: Sendable {
     shared: SharedServer, channel: QuorumChannel, lease: ServingLease, endpoints: [Listener], addressHost: (any AddressHost)?, seed: UInt64
   ) {
     let (node, cache, logs) = (shared.node, shared.cache, shared.logs)
-    let membership = Self.membership(node, logs.directories, channel, lease, endpoints)
+    let membership = Self.membership(node, logs.directories, logs.unsyncedTopics.atStartup, channel, lease, endpoints)
     let directoryAssignments = DirectoryAssignments(node: node.config.nodeID, environment: node.environment, channel: channel) {
       membership.epoch
     }
@@ -46,7 +46,7 @@ final class BrokerServer: Sendable {
       remover: logs.remover)
     let factory = PartitionFactory(
       node: node, directories: logs.directories, directoryAssignments: directoryAssignments, strays: logs.strays,
-      topicSettings: topicSettings, replicator: replicator, tiering: self.tiering)
+      topicSettings: topicSettings, replicator: replicator, tiering: self.tiering, unsyncedTopics: logs.unsyncedTopics)
     let missing = MissingReplicas(node: node, directories: logs.directories, assignments: directoryAssignments)
     let replicas = ReplicaManager(
       node: node, cache: cache, directories: logs.directories, background: logs.background, fetchers: replicator.fetchers,
@@ -81,8 +81,8 @@ final class BrokerServer: Sendable {
   }
 
   private static func membership(
-    _ node: NodeContext, _ directories: ServedDirectories, _ channel: QuorumChannel, _ lease: ServingLease,
-    _ endpoints: [Listener]
+    _ node: NodeContext, _ directories: ServedDirectories, _ unsyncedTopics: [KafkaUUID]?, _ channel: QuorumChannel,
+    _ lease: ServingLease, _ endpoints: [Listener]
   ) -> BrokerLifecycleManager {
     let (config, cluster) = (node.config, node.config.cluster)
     var lifecycle = BrokerLifecycleSettings(
@@ -97,7 +97,8 @@ final class BrokerServer: Sendable {
         clusterID: node.clusterID, nodeID: config.nodeID, incarnationID: node.incarnationID,
         endpoints: Self.interBrokerFirst(endpoints, config),
         rack: config.rack, logDirectories: { directories.generations },
-        previousEpoch: directories.previousEpoch, syncedEpoch: directories.syncedEpoch, floatingAddress: config.floating?.address),
+        previousEpoch: directories.previousEpoch, syncedEpoch: unsyncedTopics == nil ? .unknown : directories.syncedEpoch,
+        unsyncedTopics: unsyncedTopics ?? [], floatingAddress: config.floating?.address),
       environment: node.environment, channel: channel, lease: lease)
   }
 

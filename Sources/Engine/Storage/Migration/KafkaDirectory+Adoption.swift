@@ -13,6 +13,7 @@ extension KafkaDirectory {
     for name in LogDirectoryFile.writeAheadLogs + [LogDirectoryFile.pendingWriteAhead, LogDirectoryFile.synced] {
       try SegmentReplacement.remove(self.path + "/" + name, self.disk)
     }
+    try SegmentReplacement.remove(self.path + "/" + LogDirectoryFile.removedTombstones, self.disk)
     try self.forEachPartition { partition throws(DiskError) in try self.prepare(partition) }
     try self.rewriteCheckpoints()
     try self.disk.syncDirectory(self.path)

@@ -28,6 +28,9 @@ struct CompactionRound: ~Copyable {
   private let segmentBytes: Int
   private let deleteRetention: Duration
   private let deletionGrace: Duration
+  private let clockSpread: Duration
+  /// The tombstones and markers that this round has removed are below this offset.
+  private var removedTombstonesEnd: Offset = .zero
   private let producers: ProducerTable
   private(set) var report = CompactionReport()
   private var keys: KeyOffsets
@@ -56,8 +59,9 @@ struct CompactionRound: ~Copyable {
   ///   - deletionGrace: see `PartitionLog.beginCompaction`.
   init(
     _ plan: RewritePlan, _ candidate: CompactionCandidate, _ config: LogConfig, producers: ProducerTable, memory: Int,
-    loadFactor: Double, deletionGrace: Duration
+    loadFactor: Double, deletionGrace: Duration, clockSpread: Duration
   ) {
+    self.clockSpread = clockSpread
     self.deletionGrace = deletionGrace
     (self.plan, self.candidate, self.producers) = (plan, candidate, producers)
     (self.segmentBytes, self.deleteRetention) = (config.segmentBytes, config.compaction?.deleteRetention ?? .zero)
@@ -204,17 +208,20 @@ struct CompactionRound: ~Copyable {
     let hasExpired = batch.deleteHorizon.map { now.rawValue &- $0.rawValue >= self.deletionGrace.wholeMilliseconds } ?? false
     // A marker with nothing to mark stays as long as a tombstone.
     let discardsAll = isDone && (!isControl || hasExpired)
-    let horizon = Timestamp(now.rawValue &+ self.deleteRetention.wholeMilliseconds)
+    let horizon = Timestamp(now.rawValue &+ self.clockSpread.wholeMilliseconds &+ self.deleteRetention.wholeMilliseconds)
     let remainder: BatchRemainder
+    var removesTombstone: Bool = discardsAll && isControl && header.recordCount > 0
     do throws(BatchRefusal) {
       remainder = try batch.remainder(using: self.workspace, deleteHorizon: horizon, marksHorizon: isDone && isControl) { record in
         if discardsAll { return false }
         if isControl || record.offset >= self.endOffset { return true }
         guard let key = record.key else { return false }
         if let last = self.keys[KeyDigest(key)], record.offset < last { return false }
+        if !record.hasValue, hasExpired { removesTombstone = true }
         return record.hasValue || !hasExpired
       }
     } catch { throw self.corrupt(error) }
+    if removesTombstone { self.removedTombstonesEnd = header.nextOffset }
     switch remainder {
     case .whole: return batch.bytes
     case .part(let bytes): return bytes
@@ -245,6 +252,10 @@ struct CompactionRound: ~Copyable {
     guard let group = self.groups.popLast() else { return nil }
     let segment = try self.writer!.finish(self.transactions.takeKept())
     self.writer = nil
+    // Written down before the segment takes its place.
+    if self.plan.isCurrent {
+      self.plan.store.checkpoints.noteRemovedTombstones(below: self.removedTombstonesEnd, in: self.plan.topicPartition)
+    }
     return self.plan.replacement(segment, of: group.lowerBound, count: group.count)
   }
 

@@ -68,19 +68,35 @@ extension PartitionLog {
   ///   - memory: bytes for the map of the keys.
   ///   - loadFactor: the share of them that is used.
   ///   - deletionGrace: tombstones and markers stay so much longer than `delete.retention.ms`: a replica that is away may not have them
-  ///     yet, and would bring back what they deleted.
+  ///     yet, and would have to copy the log again.
+  ///   - clockSpread: by how much the true time may be ahead of `now`.
   public mutating func beginCompaction(
-    _ candidate: CompactionCandidate, memory: Int, loadFactor: Double, deletionGrace: Duration = .zero, now: Timestamp
+    _ candidate: CompactionCandidate, memory: Int, loadFactor: Double, deletionGrace: Duration = .zero, now: Timestamp,
+    clockSpread: Duration = .zero
   ) throws(StorageError) -> LogRewrite? {
     try self.requireOnline()
     if candidate.endOffset > self.activeSegmentBaseOffset { return nil }
     let plan = self.rewritePlan(now)
     // Written down before the first segment takes its place.
     self.store.checkpoints.expectGaps(below: candidate.endOffset, in: self.topicPartition)
+    self.store.checkpoints.noteRemovedTombstones(below: .zero, in: self.topicPartition)
     let round = CompactionRound(
       plan, candidate, self.config, producers: try self.producerTable(), memory: memory, loadFactor: loadFactor,
-      deletionGrace: deletionGrace)
+      deletionGrace: deletionGrace, clockSpread: clockSpread)
     return LogRewrite(plan, .compaction(round))
+  }
+
+  /// Up to where compaction has finished, and has removed tombstones or markers. Nil if it has never changed this log.
+  public var compactionMarks: (compactedEnd: Offset, removedTombstonesEnd: Offset)? {
+    let compactedEnd: Offset = self.store.checkpoints.compactedEnd(of: self.topicPartition)
+    let removedEnd: Offset? = self.store.checkpoints.removedTombstonesEnd(of: self.topicPartition)
+    return removedEnd == nil && compactedEnd == .zero ? nil : (compactedEnd, removedEnd ?? .zero)
+  }
+
+  /// Notes that this log is copied from one that lacks tombstones or markers below `end`. Returns whether the checkpoints have to be
+  /// written before the next append.
+  public func noteRemovedTombstones(below end: Offset) -> Bool {
+    self.store.checkpoints.noteRemovedTombstones(below: end, in: self.topicPartition)
   }
 
   /// Notes that a compaction is done, for the next to begin where it ended.

@@ -50,6 +50,7 @@ package enum HistoryWords {
     case .election: return "a replica with all committed records was elected"
     case .lastKnownLeaderElection: return "the ISR and ELR were empty and the last known leader returned"
     case .uncleanElection: return "an unclean election chose the reachable replica with the longest log: records may be lost"
+    case .mostCompleteLog: return "all in-sync replicas shut down uncleanly and this replica had the most complete log"
     case .logsCompared: return "all replicas shut down uncleanly and this replica has every record known to be committed"
     case .reassignmentStarted: return "a reassignment started"
     case .reassignmentCompleted: return "the reassignment completed"
@@ -136,6 +137,7 @@ package enum HistoryWords {
     case .ownWish: "it requested fencing"
     case .controlledShutdown: "it completed a controlled shutdown"
     case .directoriesFailed: "its log directory failed"
+    case .lateMetadata: "its metadata stayed behind the controller's"
     }
   }
 

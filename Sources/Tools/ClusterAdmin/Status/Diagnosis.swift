@@ -4,7 +4,7 @@ import JSON
 package struct Diagnosis: Equatable {
   /// The names appear in JSON and must not change.
   package enum Kind: String {
-    case notRunning, unresponsive, noControllerContact, noPeerContact, notReachable, notReady, outOfSync
+    case notRunning, unresponsive, noControllerContact, noPeerContact, notReachable, notReady, lateMetadata, outOfSync
     case diskFull, diskAlmostFull, directoryOffline, replicasOffline
     case slowDisk, slowNetwork, slowCPU, clockSkew, shareGroup
     case notVoter, singleVoter, configMismatch, configOverridden, replicationFactor, minInSyncReplicas, topicOverride, internalTopic

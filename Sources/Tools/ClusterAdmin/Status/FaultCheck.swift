@@ -75,6 +75,11 @@ struct FaultCheck {
         .unresponsive, "does not respond at \(broker.address): its process is frozen, or its machine is down or cut off from the network",
         "check the machine, the process and the network")
     }
+    if self.state.loads[broker.id]?.report.hasLateMetadata == true {
+      return cause(
+        .lateMetadata, "is fenced because its metadata stays behind that of the other brokers, although its heartbeats arrive",
+        "check the disk of its metadata log, its CPU time, and its connection to the active controller")
+    }
     guard let quorum = try? self.state.quorum.get(), let leader = quorum.leader else { return nil }
     let silence = (quorum.voters + quorum.observers).filter { $0.id == broker.id }.compactMap { quorum.silent($0, now: self.state.now) }
     if broker.id != leader, silence.allSatisfy({ $0 > Self.silenceMax }) {

@@ -237,7 +237,7 @@ struct BrokerEventLog: BrokerEvents {
   private static func level(of event: ReplicationEvent) -> Logger.Level {
     switch event {
     case .refusedTruncation: .error
-    case .underMinInSync, .underMinInSyncRacks, .leaseEnded, .slept: .warning
+    case .underMinInSync, .underMinInSyncRacks, .leaseEnded, .slept, .missedTombstones: .warning
     case .truncated, .restarted: .info
     // Who is in sync stands in the metadata log, with the reason. Told here of thousands of partitions, it would delay their leaders.
     case .inSyncReplicasChanged, .tookLeadership, .resigned, .proposed, .proposalFailed, .staleAnswer, .following, .stoppedFollowing,

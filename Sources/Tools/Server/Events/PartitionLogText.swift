@@ -44,6 +44,7 @@ enum PartitionLogText {
     case .rackSpreadRepair: "repair of rack spread started"
     case .repairAbandoned: "repair abandoned: the broker is back, or the new replica's disk is nearly full"
     case .diskFull: "disk full"
+    case .mostCompleteLog: "replica with the most complete log elected after unclean shutdowns"
     case .logsCompared: "leader elected by comparing replica logs"
     case .internalTopicGrowth: "internal topic grows to its default replication factor"
     case .reassignmentReplanned: "reassignment redirected from an unavailable broker"

@@ -26,6 +26,9 @@ enum ReplicationLogText {
     case .truncated(let end, let target, let cause): "truncating the log from offset \(end) to \(target): \(Self.describe(cause))"
     case .restarted(let start, let end):
       "truncating the whole log (end offset \(end)) and restarting at offset \(start): it does not overlap the leader's log"
+    case .missedTombstones(let end, let removedEnd, let start):
+      "copying the log again from offset \(start): it ends at offset \(end), and the leader has removed tombstones or transaction "
+        + "markers up to offset \(removedEnd)"
     case .refusedTruncation(let target, let highWatermark, let cause):
       "rejected truncation to offset \(target), below the high watermark \(highWatermark): \(Self.describe(cause))"
     case .fetchFailed(let error, let delay): "replica fetch failed with \(error), retrying in \(delay.wholeMilliseconds) ms"

@@ -78,7 +78,7 @@ public struct BrokerHeartbeat: ControllerRequest {
       answer.isFenced = true
       answer.shouldShutDown = self.wantsShutdown
     } else if self.wantsFence {
-      change = fencing(broker, .brokerFenced, .ownWish, on: state)
+      change = fencing(broker, .brokerFenced, isCaughtUp ? .ownWish : .lateMetadata, on: state)
       answer.isFenced = true
       answer.shouldShutDown = self.wantsShutdown
     } else if self.wantsShutdown || broker.isInControlledShutdown {
@@ -163,7 +163,7 @@ public struct BrokerHeartbeat: ControllerRequest {
 extension ControllerMachine {
   /// Notes a heartbeat, before it is decided on. One that names another epoch than the present one is no sign of life.
   public mutating func heard(_ heartbeat: BrokerHeartbeat, now: Instant, into effects: inout [BrokerSessions.Effect]) {
-    guard self.image.broker(heartbeat.nodeID)?.epoch == heartbeat.epoch else { return }
+    guard let broker = self.image.broker(heartbeat.nodeID), broker.epoch == heartbeat.epoch else { return }
     self.sessions.partlyFenced.removeAll { $0 == heartbeat.nodeID }
     if let busiest = heartbeat.report?.partitions, busiest.count <= LoadReport.partitionsMax {
       self.sessions.busiestPartitions[heartbeat.nodeID] = busiest
@@ -173,6 +173,7 @@ extension ControllerMachine {
     self.sessions.handle(
       .heartbeat(heartbeat.nodeID, heartbeat.epoch, metadataOffset: offset, fullDirectories: heartbeat.fullDirectories), now: now,
       into: &effects)
+    self.watchMetadataLag(of: broker, at: offset, now: now)
   }
 
   /// Whether the replica on this broker can take records. One whose directory is not known yet counts as able to.

@@ -114,6 +114,7 @@ public struct BrokerSessions: Sendable, Equatable {
   public internal(set) var partlyFenced: [NodeID] = []
   /// The partitions in each broker's last load report. Their topics get new leaders first.
   var busiestPartitions: [NodeID: [LoadReport.Partition]] = [:]
+  var metadataLag: MetadataLagWatch = MetadataLagWatch()
   var mutant: ControllerMutant?
 
   public init() {}
@@ -248,6 +249,7 @@ public struct BrokerSessions: Sendable, Equatable {
 
   /// A registration is a sign of life. Until this node is active nobody's time runs.
   mutating func registered(_ registration: BrokerRegistration) {
+    self.metadataLag.forget(registration.nodeID)
     self.partlyFenced.removeAll { $0 == registration.nodeID }
     guard self.isActive else { return }
     var contact = Contact(epoch: registration.epoch, incarnationID: registration.incarnationID, isFenced: registration.isFenced)
@@ -261,6 +263,7 @@ public struct BrokerSessions: Sendable, Equatable {
   }
 
   mutating func unregistered(_ id: NodeID) {
+    self.metadataLag.forget(id)
     (self.contacts[id], self.busiestPartitions[id]) = (nil, nil)
     self.partlyFenced.removeAll { $0 == id }
   }
@@ -408,4 +411,6 @@ public enum FencingCause: Int8, Sendable, Hashable, CaseIterable {
   case controlledShutdown = 4
   /// All its log directories failed.
   case directoriesFailed = 5
+  /// It asked for it, because it got no lease for want of current metadata.
+  case lateMetadata = 6
 }

@@ -64,6 +64,8 @@ public struct UnregisterBroker: RetriableRequest {
     var records: [MetadataChange] = []
     for id in partitions {
       guard var plan = planner.plan(id, .brokerUnregistered) else { continue }
+      // A broker that registers with this ID again may have any disk, and its directory generations are forgotten.
+      if plan.assignedReplicas.count > 1, !mutates(state.mutant, .trustsUnregisteredLeader) { plan.emptiedReplica = self.nodeID }
       plan.uncleanReplica = self.nodeID
       plan.inSyncReplicas.removeAll { $0 == self.nodeID }
       let chosen = plan.addingReplicas.contains(self.nodeID) ? substitutes.choose(for: [self.nodeID], in: plan.partition) : nil

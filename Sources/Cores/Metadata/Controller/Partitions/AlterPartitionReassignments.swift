@@ -87,6 +87,12 @@ public struct AlterPartitionReassignments: RetriableRequest {
         .invalidReplicaAssignment,
         "The reassignment cannot be cancelled: without its new replicas, committed records would be in fewer racks than min.insync.racks.")
     }
+    if !allowsUnclean, plan.revertKeepsFewer(than: plan.minInSyncReplicas), plan.holders.contains(where: plan.original.contains) {
+      throw ApiError(
+        .invalidReplicaAssignment,
+        "The reassignment cannot be cancelled: without its new replicas, committed records would be on fewer than min.insync.replicas="
+          + "\(plan.minInSyncReplicas) replicas. Wait for the original replicas to catch up, or reassign the partition to them.")
+    }
     // A replica that leads now would go: somebody has to be there whose log can be the longest.
     let leavesNobody = plan.partition.hasLeader && !plan.original.contains(where: plan.mayLead)
     if plan.revert() || (allowsUnclean && !leavesNobody) { return }
@@ -104,7 +110,10 @@ public struct AlterPartitionReassignments: RetriableRequest {
         throw ApiError(.invalidReplicationFactor, "This request may not change the replication factor from \(factor) to \(replicas.count).")
       }
     }
-    plan.removingReplicas = current.filter { !replicas.contains($0) }.sorted()
+    // An unfinished copy that is no longer wanted goes at once. As a removing replica, it would pass for an original one.
+    let former: [NodeID] = plan.partition.formerMembers
+    let unfinished: [NodeID] = former.isEmpty ? [] : plan.partition.addingReplicas.filter { !former.contains($0) }
+    plan.removingReplicas = current.filter { !replicas.contains($0) && !unfinished.contains($0) }.sorted()
     plan.addingReplicas = replicas.filter { !current.contains($0) }.sorted()
     // A replica that a move under way adds is still being added, also if it is in sync by now: taken back, the move takes it along.
     for node in plan.partition.addingReplicas where replicas.contains(node) && !plan.addingReplicas.contains(node) {
@@ -156,10 +165,19 @@ extension PartitionPlan {
   /// The replicas from before the reassignment.
   var original: [NodeID] { self.partition.assignedReplicas.filter { !self.partition.addingReplicas.contains($0) } }
 
-  var revertLosesRack: Bool {
-    let holders: [NodeID] = self.inSyncReplicas + self.partition.eligibleLeaderReplicas.filter { $0 != self.uncleanReplica }
-    return self.racks.span(holders.filter(self.original.contains)) < self.racks.span(holders)
+  /// The replicas that are known to have every committed record.
+  var holders: [NodeID] { self.inSyncReplicas + self.partition.eligibleLeaderReplicas.filter { $0 != self.uncleanReplica } }
+
+  var revertLosesRack: Bool { self.racks.span(self.holders.filter(self.original.contains)) < self.racks.span(self.holders) }
+
+  /// Whether going back would drop a holder, and leave fewer than `count` of them.
+  func revertKeepsFewer(than count: Int) -> Bool {
+    let kept: Int = self.holders.count(where: self.original.contains)
+    return kept < min(count, self.holders.count, self.original.count) && !mutates(self.mutant, .revertDropsCopies)
   }
+
+  /// Whether the controller may go back by itself.
+  var revertKeepsCopies: Bool { !self.revertKeepsFewer(than: .max) }
 
   /// Takes the reassignment back: what was to be added goes, what was to be removed stays.
   ///
@@ -185,11 +203,14 @@ extension PartitionPlan {
   }
 
   /// No longer waits for replicas that will not come. If a move was to bring some of them the move is taken back, since without them there
-  /// would be fewer replicas than were asked for; where going back would lose records it goes on without them.
+  /// would be fewer replicas than were asked for. Where going back would lose records or copies of them, it goes on without those targets,
+  /// and keeps an old replica in place of each.
   mutating func giveUp(_ gone: [NodeID]) {
+    let gone: [NodeID] = gone.filter { !self.holders.contains($0) || mutates(self.mutant, .revertDropsCopies) }
     if self.addingReplicas.contains(where: { gone.contains($0) }) {
       var reverted = self
-      if reverted.revert() || (self.hasNothingElsewhere(than: reverted.assignedReplicas) && !reverted.isReassigning) {
+      let isClean: Bool = reverted.revert() && self.revertKeepsCopies
+      if isClean || (self.hasNothingElsewhere(than: reverted.assignedReplicas) && !reverted.isReassigning) {
         self = reverted
       } else if self.isAwaitingOriginal || (!self.partition.hasLeader && self.uncleanReplica == nil) {
         // One of the old replicas has everything or will have: with it the move can be taken back. Or nobody leads, and it may be the
@@ -199,6 +220,7 @@ extension PartitionPlan {
         let rest = self.assignedReplicas.filter { !gone.contains($0) || !self.addingReplicas.contains($0) }
         // If nobody would be left, then nobody goes.
         if !rest.isEmpty { self.assignedReplicas = rest }
+        for _ in self.addingReplicas.filter(gone.contains) { self.keepRemovingReplica() }
         self.addingReplicas.removeAll { gone.contains($0) }
         if self.assignedReplicas.allSatisfy({ self.removingReplicas.contains($0) }) { self.removingReplicas = [] }
       }
@@ -209,10 +231,18 @@ extension PartitionPlan {
     }
   }
 
+  /// Even one that is down keeps the replication factor, and can return or be repaired.
+  private mutating func keepRemovingReplica() {
+    let candidates: [NodeID] = self.removingReplicas.filter { $0 != self.uncleanReplica }
+    let kept: NodeID? = candidates.first(where: self.holders.contains) ?? candidates.first(where: self.mayLead) ?? candidates.first
+    self.removingReplicas.removeAll { $0 == kept }
+  }
+
   private var isAwaitingOriginal: Bool {
     let original = self.original
     // It is catching up.
-    if self.partition.hasLeader, original.contains(where: self.mayLead) { return true }
+    if self.partition.hasLeader, original.contains(where: { self.mayLead($0) && !self.inSyncReplicas.contains($0) }) { return true }
+    if self.partition.hasLeader, original.contains(where: self.inSyncReplicas.contains) { return false }
     return self.partition.eligibleLeaderReplicas.contains {
       original.contains($0) && !self.partition.unconfirmedReplicas.contains($0) && !self.mayLead($0)
     }
@@ -222,7 +252,8 @@ extension PartitionPlan {
 
   /// Whether none of the other replicas is known to hold anything.
   private func hasNothingElsewhere(than replicas: [NodeID]) -> Bool {
-    (self.inSyncReplicas + self.partition.eligibleLeaderReplicas + self.partition.lastKnownEligibleLeaderReplicas)
+    (self.inSyncReplicas + self.partition.eligibleLeaderReplicas + self.partition.lastKnownEligibleLeaderReplicas
+      + self.partition.suspectReplicas)
       .allSatisfy { replicas.contains($0) }
   }
 }

@@ -40,8 +40,11 @@ extension ControllerMachine {
 }
 
 extension PartitionPlan {
+  /// A target that has every committed record stays until its substitute has them too.
   mutating func replaceTargets(_ substitutes: [NodeID: NodeID]) {
-    self.assignedReplicas = self.assignedReplicas.map { substitutes[$0] ?? $0 }
+    let kept: [NodeID] = self.holders.filter { substitutes[$0] != nil && !mutates(self.mutant, .revertDropsCopies) }
+    self.assignedReplicas = self.assignedReplicas.map { substitutes[$0] ?? $0 } + kept
+    self.removingReplicas += kept
     self.addingReplicas = self.addingReplicas.map { substitutes[$0] ?? $0 }
   }
 }

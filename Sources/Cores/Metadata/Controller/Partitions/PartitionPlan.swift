@@ -4,8 +4,8 @@ import Model
 /// One change of one partition, worked out from what shall be: the ISR, the ELR and the leader follow by Kafka's rules
 /// (KIP-841, KIP-966, KIP-455, KIP-704). Set what shall be different, then ask for the `change`.
 ///
-/// - The leader is one of the ISR; where the ISR is empty, one of the ELR, which then is the ISR; where both are, the last known
-///   leader; and only for `Election.unclean` the replica that the caller chose by its log.
+/// - The leader is one of the ISR; where the ISR is empty, one of the ELR, which then is the ISR. Any other replica leads only if the
+///   caller chose it by its log. Where logs cannot be compared, the last known leader does, as in Kafka.
 /// - The ELR holds those that left an ISR smaller than `min.insync.replicas`: while it is smaller nothing more is committed, so that they
 ///   have every committed record. The same holds below `min.insync.racks`. A replica whose log may have lost its end is not among them.
 /// - Naming a leader begins a leader epoch. That happens when the leader is another, and when a replica leaves the assignment, since
@@ -20,6 +20,8 @@ struct PartitionPlan {
     case chosen(NodeID)
     /// As `online`, and if that finds nobody this one of the ELR: its log was compared with others.
     case compared(NodeID)
+    /// As `online`, and if that finds nobody this one: every former member may have lost records, and its log has the most.
+    case mostComplete(NodeID)
     /// As `online`, and if that finds nobody this one: it may lack records that were acknowledged.
     case unclean(NodeID)
   }
@@ -34,6 +36,8 @@ struct PartitionPlan {
   /// The directory of a replica that is new.
   let newDirectory: (NodeID) -> KafkaUUID
   var mutant: ControllerMutant?
+  /// Whether the replicas can be asked for their logs before one that may have lost records leads.
+  var comparesLogs: Bool = false
   var restrictions: LeaderRestrictions = LeaderRestrictions()
   var racks: RackRules = RackRules()
   var number: PartitionID = PartitionID(0)
@@ -55,6 +59,7 @@ struct PartitionPlan {
 
   private var eligible: [NodeID] = []
   private var lastKnown: [NodeID] = []
+  private var suspects: [NodeID] = []
 
   init(
     _ partition: PartitionImage, reason: PartitionChangeReason, minInSyncReplicas: Int, keepsEligible: Bool,
@@ -86,6 +91,8 @@ struct PartitionPlan {
     let before = self.isReassigning ? self.partition.inSyncReplicas + self.partition.eligibleLeaderReplicas : []
     if self.completesReassignment(alsoCurrent: before) || onlyReorders { change.reason = .reassignmentCompleted }
     self.inSyncReplicas.removeAll { !self.assignedReplicas.contains($0) }
+    self.planSuspects()
+    self.followFeatureSwitch()
     self.planEligible()
     let planned = self.inSyncReplicas
     let leader = self.elect(&change)
@@ -97,6 +104,9 @@ struct PartitionPlan {
     if leader != self.partition.leader || self.replicasLeave { change.leader = leader }
     if self.isMutated(.leaderEpochIsKept), change.leader == self.partition.leader { change.leader = nil }
     self.settleEligible(leader)
+    self.settleSuspects(leader)
+    self.checkInvariants(leader)
+    if self.suspects != self.partition.suspectReplicas { change.suspectReplicas = self.suspects }
     if self.inSyncReplicas != self.partition.inSyncReplicas { change.inSyncReplicas = self.inSyncReplicas }
     if self.eligible != self.partition.eligibleLeaderReplicas { change.eligibleLeaderReplicas = self.eligible }
     if self.lastKnown != self.partition.lastKnownEligibleLeaderReplicas { change.lastKnownEligibleLeaderReplicas = self.lastKnown }
@@ -154,6 +164,17 @@ struct PartitionPlan {
 
   // MARK: Eligible leader replicas (KIP-966)
 
+  /// A partition can be offline while the ELR is turned on or off. Its electable replicas then move to the list that is in use.
+  private mutating func followFeatureSwitch() {
+    guard !self.partition.hasLeader else { return }
+    if self.keepsEligible {
+      if self.assignedReplicas.count > 1, !self.inSyncReplicas.contains(where: self.isClean) { self.inSyncReplicas = [] }
+    } else if self.partition.inSyncReplicas.isEmpty {
+      self.inSyncReplicas = self.partition.eligibleLeaderReplicas.filter { self.assignedReplicas.contains($0) && $0 != self.emptiedReplica }
+      self.suspects += self.inSyncReplicas.filter { self.isUnconfirmed($0) && !self.suspects.contains($0) }
+    }
+  }
+
   private mutating func planEligible() {
     self.lastKnown = self.keepsEligible ? self.partition.lastKnownEligibleLeaderReplicas : []
     if !self.keepsEligible || self.canCommit {
@@ -165,7 +186,7 @@ struct PartitionPlan {
     self.eligible = candidates.filter { node in
       self.assignedReplicas.contains(node)
         && (!self.inSyncReplicas.contains(node) || self.isMutated(.eligibleOverlapsInSync))
-        && (node != self.uncleanReplica || self.isMutated(.uncleanReplicaStaysEligible))
+        && ((node != self.uncleanReplica && !self.suspects.contains(node)) || self.isMutated(.uncleanReplicaStaysEligible))
     }
   }
 
@@ -193,6 +214,31 @@ struct PartitionPlan {
     self.lastKnown.removeAll { !self.assignedReplicas.contains($0) || $0 == self.emptiedReplica }
   }
 
+  private mutating func planSuspects() {
+    self.suspects = self.partition.suspectReplicas
+    if let node = self.uncleanReplica, !self.suspects.contains(node), self.assignedReplicas.count > 1,
+      self.partition.inSyncReplicas.contains(node) || self.partition.eligibleLeaderReplicas.contains(node)
+    {
+      self.suspects.append(node)
+    }
+    if !self.suspects.isEmpty { self.suspects = self.suspects.filter { $0 != self.emptiedReplica && self.assignedReplicas.contains($0) } }
+  }
+
+  private mutating func settleSuspects(_ leader: NodeID) {
+    if self.suspects.isEmpty || leader == .none { return }
+    self.suspects = self.canCommit ? [] : self.suspects.filter { !self.inSyncReplicas.contains($0) && self.assignedReplicas.contains($0) }
+  }
+
+  /// See Docs/internals/safety.md.
+  private func checkInvariants(_ leader: NodeID) {
+    guard self.mutant == nil else { return }
+    invariant(leader == .none || self.inSyncReplicas.contains(leader), "leader \(leader) is not in the ISR \(self.inSyncReplicas)")
+    invariant(self.eligible.isEmpty || !self.canCommit, "ISR \(self.inSyncReplicas) can commit without the ELR \(self.eligible)")
+    invariant(
+      self.eligible.allSatisfy { !self.inSyncReplicas.contains($0) && !self.suspects.contains($0) },
+      "the ELR \(self.eligible) overlaps the ISR \(self.inSyncReplicas) or the suspect replicas \(self.suspects)")
+  }
+
   // MARK: Election
 
   /// Who leads after the change; `.none` if nobody may.
@@ -203,6 +249,11 @@ struct PartitionPlan {
         self.inSyncReplicas = [leader]
         self.eligible.removeAll { $0 == leader }
       }
+      // It could not be compared. Its followers may know of commits that it lost, and must be allowed to truncate.
+      if self.suspects.contains(leader), leader != self.partition.leader {
+        self.become(leader)
+        change.reason = .lastKnownLeaderElection
+      }
       return leader
     }
     if case .compared(let chosen) = self.election, self.inSyncReplicas.isEmpty, self.eligible.contains(chosen), self.acceptable(chosen) {
@@ -211,7 +262,12 @@ struct PartitionPlan {
       change.reason = .logsCompared
       return chosen
     }
-    if self.keepsEligible, self.inSyncReplicas.isEmpty,
+    if case .mostComplete(let chosen) = self.election, self.assignedReplicas.contains(chosen), self.acceptable(chosen) {
+      self.become(chosen)
+      change.reason = self.partition.lastKnownEligibleLeaderReplicas == [chosen] ? .lastKnownLeaderElection : .mostCompleteLog
+      return chosen
+    }
+    if self.keepsEligible, self.inSyncReplicas.isEmpty, !self.awaitsComparison,
       self.partition.lastKnownEligibleLeaderReplicas.count == 1, let last = self.partition.lastKnownEligibleLeaderReplicas.first,
       self.eligible.allSatisfy({ $0 == last }), self.assignedReplicas.contains(last), self.acceptable(last)
     {
@@ -234,8 +290,12 @@ struct PartitionPlan {
   private mutating func become(_ leader: NodeID) {
     self.inSyncReplicas = [leader]
     self.eligible = []
+    self.suspects = []
     self.leaderRecoveryState = .recovering
   }
+
+  /// Nobody else has anything that an only replica could be compared with.
+  private var awaitsComparison: Bool { self.comparesLogs && self.assignedReplicas.count > 1 }
 
   private func cleanLeader() -> NodeID? {
     if self.election == .preferred, let preferred = self.leaderOrder.first, self.isClean(preferred) { return preferred }
@@ -256,7 +316,7 @@ struct PartitionPlan {
       self.inSyncReplicas.contains(node)
       || (self.inSyncReplicas.isEmpty && self.eligible.contains(node) && (!self.isUnconfirmed(node) || self.isMutated(.unconfirmedLeads)))
     if self.isMutated(.anyReplicaIsElected) { return self.assignedReplicas.contains(node) && self.acceptable(node) }
-    return isIn && self.acceptable(node)
+    return isIn && self.acceptable(node) && !(self.awaitsComparison && self.suspects.contains(node))
   }
 
   private func isUnconfirmed(_ node: NodeID) -> Bool {

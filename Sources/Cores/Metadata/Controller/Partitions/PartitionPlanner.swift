@@ -5,6 +5,7 @@ import Model
 struct PartitionPlanner {
   private let state: ControllerMachine
   private let keepsEligible: Bool
+  private let comparesLogs: Bool
   /// Which brokers may lead; `init` takes the registrations for it.
   var mayLead: (NodeID) -> Bool
   /// A topic's `min.insync.replicas` and `min.insync.racks` where they are about to change.
@@ -26,6 +27,7 @@ struct PartitionPlanner {
   init(_ state: ControllerMachine) {
     self.state = state
     self.keepsEligible = state.keepsEligible
+    self.comparesLogs = state.comparesLogs
     self.rackDefaults = RackDefaults(state)
     let brokers = state.image.brokers
     self.mayLead = { brokers.isActive($0) }
@@ -68,6 +70,7 @@ struct PartitionPlanner {
       },
       newDirectory: self.newDirectory)
     plan.mutant = self.state.mutant
+    plan.comparesLogs = self.comparesLogs
     (plan.racks, plan.number) = (rules.racks, id.partition)
     plan.restrictions = self.state.image.restrictions
     return plan

@@ -15,6 +15,7 @@ public struct ReplicaIndex: Sendable, Equatable {
   public private(set) var reassigning: PartitionSet = []
   /// Somebody leads them, but not the preferred leader.
   private(set) var imbalanced: PartitionSet = []
+  /// They have an ELR or suspect replicas.
   private(set) var partitionsWithEligible: PartitionSet = []
   private(set) var partitionsWithLastKnown: PartitionSet = []
   /// Those of `leaderless` that have unconfirmed replicas.
@@ -110,7 +111,7 @@ public struct ReplicaIndex: Sendable, Equatable {
       (self.leader, self.isLeaderless, self.isReassigning) = (partition.leader, !partition.hasLeader, partition.isReassigning)
       self.isImbalanced = partition.hasLeader && !partition.hasPreferredLeader
       if self.isImbalanced, partition.inSyncReplicas.contains(partition.preferredLeader) { self.claimant = partition.preferredLeader }
-      self.hasEligible = !partition.eligibleLeaderReplicas.isEmpty
+      self.hasEligible = !partition.eligibleLeaderReplicas.isEmpty || !partition.suspectReplicas.isEmpty
       self.hasLastKnown = !partition.lastKnownEligibleLeaderReplicas.isEmpty
       self.awaitsComparison = self.isLeaderless && !partition.unconfirmedReplicas.isEmpty
     }

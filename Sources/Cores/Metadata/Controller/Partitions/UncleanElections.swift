@@ -35,6 +35,8 @@ public struct UncleanElections: Sendable, Equatable {
     /// Up to where it knows records to be committed, and the leader epoch of the last of them.
     public var highWatermark: Offset
     public var committedEpoch: LeaderEpoch
+    /// Where its latest leader epochs end. Empty from earlier releases.
+    public var epochEnds: [LeaderEpoch: Offset] = [:]
     public init(
       _ replica: NodeID, leaderEpoch: LeaderEpoch, endOffset: Offset, highWatermark: Offset = .zero, committedEpoch: LeaderEpoch = .unknown
     ) {
@@ -71,6 +73,9 @@ public struct UncleanElections: Sendable, Equatable {
     var open: [NodeID]
     var end: Instant
   }
+
+  /// How many of its leader epochs a replica reports.
+  public static let epochEndsMax: Int = 16
 
   /// For how many partitions a replica is asked in one request: Kafka answers for no more in one GetReplicaLogInfo (KIP-966).
   public static let questionsMax = 1_000
@@ -184,68 +189,18 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
       throw ApiError(.eligibleLeadersNotAvailable, "The previous leader may still be active.")
     }
     guard var plan = planner.plan(self.partition, .election) else { throw ApiError(.unknownTopicOrPartition) }
-    if let chosen = self.confirmed(plan, state) {
+    let comparison: ReplicaComparison = ReplicaComparison(self, plan, on: state)
+    if let chosen = comparison.confirmed {
       // After a recovery, the longest log can be on a replica that left the ELR when it restarted.
       plan.election = partition.eligibleLeaderReplicas.contains(chosen) ? .compared(chosen) : .unclean(chosen)
+    } else if let chosen = comparison.mostComplete {
+      plan.election = .mostComplete(chosen)
     } else if self.isForced || planner.rules(self.partition.topicID)?.allowsUnclean == true {
-      if let chosen = self.longest(plan, state) { plan.election = .unclean(chosen) }
+      if let chosen = comparison.longest { plan.election = .unclean(chosen) }
     }
     // Somebody may have come who can lead without loss.
     guard let change = plan.change(), let leader = change.leader, leader != .none else { throw ApiError(.eligibleLeadersNotAvailable) }
     return Decision([.partitionChange(self.partition, change)], leader)
-  }
-
-  /// One that came back after an unclean stop with the longest log of its kind, if a majority of the replicas answered, all others of its
-  /// kind that are there among them, and none knows of anything committed that it lacks. So it takes more than one disk that is not what it
-  /// was to be misled.
-  ///
-  /// That a witness's log ends later proves nothing: records of an earlier epoch can be committed over it (figure 8 of the Raft paper).
-  private func confirmed(_ plan: PartitionPlan, _ state: ControllerMachine) -> NodeID? {
-    let ends = plan.assignedReplicas.filter(plan.mayLead).compactMap { replica in self.logEnds.first { $0.replica == replica } }
-    let awaited: [NodeID] = plan.partition.awaitedReplicas
-    guard awaited.allSatisfy({ node in ends.contains { $0.replica == node && $0.endOffset != .unknown } }) else { return nil }
-    guard !awaited.isEmpty || plan.partition.isMajority(ends.map(\.replica)) else { return nil }
-    let isComplete = plan.partition.unconfirmedReplicas.allSatisfy { node in
-      !plan.mayLead(node) || self.withoutLog.contains(node) || ends.contains { $0.replica == node }
-    }
-    guard isComplete else { return nil }
-    var best: UncleanElections.LogEnd?
-    for end in ends where plan.partition.unconfirmedReplicas.contains(end.replica) || awaited.contains(end.replica) {
-      if let known = best, (known.leaderEpoch, known.endOffset) >= (end.leaderEpoch, end.endOffset) { continue }
-      best = end
-    }
-    guard let best else { return nil }
-    let resyncEpoch: LeaderEpoch = state.image.mirrors[self.partition.topicID]?[self.partition.partition].truncationEpoch ?? .unknown
-    var lossEpoch: LeaderEpoch = plan.partition.uncleanLeaderEpoch
-    if !mutates(state.mutant, .awaitsResyncedRecords) { lossEpoch = max(lossEpoch, resyncEpoch) }
-    let isWhole = ends.allSatisfy { end in
-      // What was given up with an unclean election or a resync counts no more. An emptied log has no epoch, and its end all the same.
-      end.committedEpoch < lossEpoch
-        || end.highWatermark <= best.endOffset && (end.committedEpoch <= best.leaderEpoch || best.leaderEpoch == .unknown)
-    }
-    return isWhole ? best.replica : nil
-  }
-
-  /// Where logs are equal, the one that is preferred more.
-  private func longest(_ plan: PartitionPlan, _ state: ControllerMachine) -> NodeID? {
-    var best: UncleanElections.LogEnd?
-    for replica in plan.assignedReplicas where plan.mayLead(replica) {
-      guard let end = self.logEnds.first(where: { $0.replica == replica }) else { continue }
-      if mutates(state.mutant, .uncleanTakesTheFirst), best != nil { continue }
-      if let known = best, (known.leaderEpoch, known.endOffset) >= (end.leaderEpoch, end.endOffset) { continue }
-      best = end
-    }
-    return best?.replica
-  }
-}
-
-extension PartitionImage {
-  /// Whether these are more than half of the replicas. Those that a reassignment adds may have nothing yet, and can bear no witness, unless
-  /// there are no others any more.
-  fileprivate func isMajority(_ replicas: [NodeID]) -> Bool {
-    let original = self.assignedReplicas.filter { !self.addingReplicas.contains($0) }
-    let witnesses = original.isEmpty ? self.assignedReplicas : original
-    return replicas.count { witnesses.contains($0) } * 2 > witnesses.count
   }
 }
 
@@ -257,12 +212,5 @@ extension ControllerMachine {
       guard let broker = self.image.broker(node) else { return false }
       return broker.isInControlledShutdown && !broker.isFenced && self.sessions.isLive(node, broker.epoch)
     }
-  }
-
-  /// Whether a leader may be found by comparing logs: see `ElectUncleanLeader`.
-  func canCompareLogs(_ partition: PartitionImage) -> Bool {
-    let there = partition.assignedReplicas.filter { self.image.isActive($0) && self.image.hasOnline(partition.directory(of: $0), $0) }
-    if !partition.awaitedReplicas.isEmpty { return partition.awaitedReplicas.allSatisfy { there.contains($0) } }
-    return partition.isMajority(there) && there.contains { partition.unconfirmedReplicas.contains($0) }
   }
 }

@@ -54,8 +54,11 @@ public struct Decision<Response: Sendable>: Sendable {
   }
 
   /// Adds the receipt to the batch that completes the change. It does not count towards `batchCountMax`.
-  mutating func append(_ receipt: RequestReceipt) {
-    if self.isPlanned { self.records.append(.receipt(receipt)) } else { self.sweep?.closing.append(.receipt(receipt)) }
+  mutating func append(_ receipt: RequestReceipt) { self.close(with: .receipt(receipt)) }
+
+  /// Adds a record to the batch that completes the change.
+  mutating func close(with record: MetadataChange) {
+    if self.isPlanned { self.records.append(record) } else { self.sweep?.closing.append(record) }
     self.atomicTail = min(max(self.atomicTail, 1) + 1, (self.sweep?.closing ?? self.records).count)
   }
 

@@ -4,6 +4,7 @@ import Environment
 import LogCore
 import Model
 import RemoteLog
+import Replication
 import Storage
 import Synchronization
 
@@ -29,11 +30,14 @@ final class LogRewriter: Sendable {
     var worker: Int
     var partition: Partition
     var rewrite: LogRewrite
-    var compacts: Bool
+    /// The configs that a compaction began with; nil for sealing.
+    var compaction: CompactionConfig?
     var began: Instant
     var toldAt: Instant
     /// When the last step ended.
     var steppedAt: Instant
+
+    var compacts: Bool { self.compaction != nil }
   }
   private static var stepByteCount: Int64 { 4 << 20 }
   /// How long a step waits for the disk at most while producers keep it busy: what is written beside theirs is taken from them. So it goes
@@ -44,7 +48,7 @@ final class LogRewriter: Sendable {
   private static var refusalInterval: Duration { .seconds(60) }
   /// How often one that takes long tells how far it is.
   private static var reportInterval: Duration { .seconds(30) }
-  /// How long a replica may be away, besides `delete.retention.ms`, and not bring deleted keys back.
+  /// How long a replica may be away, besides `delete.retention.ms`, and resume its log without copying it again.
   private static var deletionGrace: Duration { .seconds(7 * 24 * 3_600) }
 
   private let environment: any Environment
@@ -142,26 +146,27 @@ final class LogRewriter: Sendable {
   private func compaction(of partitions: [Partition], _ worker: Int) -> Job? {
     let settings = self.settings
     guard settings.compacts else { return nil }
-    let now = self.environment.wallClock()
-    var best: (partition: Partition, candidate: CompactionCandidate)?
+    guard let time = partitions.first?.surroundings.lease.deletionTime(self.environment) else { return nil }
+    let now: Timestamp = time.earliest
+    var best: (partition: Partition, candidate: CompactionCandidate, config: CompactionConfig)?
     for partition in partitions {
       do throws(StorageError) {
-        guard let candidate = try Self.compactionCandidate(of: partition, now: now) else { continue }
-        if best.map({ candidate.goesBefore($0.candidate) }) ?? true { best = (partition, candidate) }
+        guard let (candidate, config) = try Self.compactionCandidate(of: partition, now: now) else { continue }
+        if best.map({ candidate.goesBefore($0.candidate) }) ?? true { best = (partition, candidate, config) }
       } catch {
         self.fail(partition, error)
       }
     }
-    guard let (partition, candidate) = best else { return nil }
-    return self.job(worker, partition, compacts: true) { () throws(StorageError) in
-      try Self.beginCompaction(candidate, of: partition, memory: settings.keyMapBytes, loadFactor: settings.keyMapLoadFactor, now: now)
+    guard let (partition, candidate, config) = best else { return nil }
+    return self.job(worker, partition, compaction: config) { () throws(StorageError) in
+      try Self.beginCompaction(candidate, of: partition, memory: settings.keyMapBytes, loadFactor: settings.keyMapLoadFactor, time)
     }
   }
 
   private func sealing(of partitions: [Partition], _ worker: Int) -> Job? {
     let now = self.environment.wallClock()
     for partition in partitions {
-      let job = self.job(worker, partition, compacts: false) { () throws(StorageError) in try Self.beginSealing(partition, now: now) }
+      let job = self.job(worker, partition, compaction: nil) { () throws(StorageError) in try Self.beginSealing(partition, now: now) }
       if let job { return job }
     }
     return nil
@@ -169,14 +174,14 @@ final class LogRewriter: Sendable {
 
   /// Nil if another worker has the partition, or there is nothing to do after all.
   private func job(
-    _ worker: Int, _ partition: Partition, compacts: Bool, _ begin: () throws(StorageError) -> LogRewrite?
+    _ worker: Int, _ partition: Partition, compaction: CompactionConfig?, _ begin: () throws(StorageError) -> LogRewrite?
   ) -> Job? {
     guard self.state.withLock({ $0.busy.insert(partition.key).inserted }) else { return nil }
     do throws(StorageError) {
       if let rewrite = try begin() {
         let now = self.environment.now()
         return Job(
-          worker: worker, partition: partition, rewrite: rewrite, compacts: compacts, began: now, toldAt: now, steppedAt: now)
+          worker: worker, partition: partition, rewrite: rewrite, compaction: compaction, began: now, toldAt: now, steppedAt: now)
       }
     } catch {
       self.fail(partition, error)
@@ -214,8 +219,12 @@ final class LogRewriter: Sendable {
 
   /// Puts a segment that was written anew in its place, and sees to the removal of what that leaves over. False: the log was cut meanwhile,
   /// and nothing came of it.
-  func put(_ replacement: SegmentReplacement, in partition: Partition) throws(StorageError) -> Bool {
-    guard let removal = try SegmentSwap(replacement, in: partition).run() else { return false }
+  ///
+  /// - Parameter isWanted: asked under the partition lock, up to the swap itself.
+  func put(
+    _ replacement: SegmentReplacement, in partition: Partition, while isWanted: (Partition.State) -> Bool = { _ in true }
+  ) throws(StorageError) -> Bool {
+    guard let removal = try SegmentSwap(replacement, in: partition).run(while: isWanted) else { return false }
     self.background.after(removal.delay) {
       do throws(DiskError) { try removal.remove() } catch {
         self.events.record(.backgroundWorkFailed(what: "removing replaced segments", cause: .disk(error)))
@@ -225,12 +234,28 @@ final class LogRewriter: Sendable {
   }
 
   private func replace(_ replacement: SegmentReplacement, _ job: Job) {
+    // A round can have taken hours, and a permit is usually back in a moment.
+    if !self.mayDelete(job), job.partition.state.withLock({ self.hasReason(job, $0) }) {
+      return self.background.after(.milliseconds(100)) { self.replace(replacement, job) }
+    }
     do throws(StorageError) {
-      if try self.put(replacement, in: job.partition) { self.work(job) } else { self.end(job, looksAgain: false) }
+      let isInPlace: Bool = try self.put(replacement, in: job.partition) { self.mayDelete(job) && self.hasReason(job, $0) }
+      if isInPlace { self.work(job) } else { self.end(job, looksAgain: false) }
     } catch {
       self.fail(job.partition, error)
       self.end(job, looksAgain: true)
     }
+  }
+
+  private func mayDelete(_ job: Job) -> Bool {
+    !job.compacts || job.partition.surroundings.lease.deletionTime(self.environment) != nil
+      || self.environment.makes(.finishesOutdatedCompaction)
+  }
+
+  /// A compaction round ends with the configs that it began with.
+  private func hasReason(_ job: Job, _ state: Partition.State) -> Bool {
+    !job.compacts || Self.compactionConfig(of: job.partition, state) == job.compaction
+      || self.environment.makes(.finishesOutdatedCompaction)
   }
 
   private func end(_ job: Job, looksAgain: Bool) {
@@ -271,22 +296,30 @@ final class LogRewriter: Sendable {
     partition.withAttachedLog { $0.isInService ? $0.log.timeUntilSealing(now: now) : nil }
   }
 
+  /// Nil if the log must not be compacted now.
+  private static func compactionConfig(of partition: Partition, _ state: Partition.State) -> CompactionConfig? {
+    let hasDiverged: Bool = state.settings.mirroring?.divergedPartitions.contains(partition.key.partition) == true
+    return state.isInService && !hasDiverged ? state.log.config.compaction : nil
+  }
+
   /// What there is to compact; nil if nothing is due.
-  private static func compactionCandidate(of partition: Partition, now: Timestamp) throws(StorageError) -> CompactionCandidate? {
-    try partition.withAttachedLog { state throws(StorageError) in
-      guard let config = state.log.config.compaction, state.isInService, state.tiering.remote?.holdsCompaction != true else { return nil }
-      if state.settings.mirroring?.divergedPartitions.contains(partition.key.partition) == true { return nil }
+  private static func compactionCandidate(
+    of partition: Partition, now: Timestamp
+  ) throws(StorageError) -> (CompactionCandidate, CompactionConfig)? {
+    try partition.withAttachedLog { state throws(StorageError) -> (CompactionCandidate, CompactionConfig)? in
+      guard let config = Self.compactionConfig(of: partition, state), state.tiering.remote?.holdsCompaction != true else { return nil }
       let candidate = try state.log.compactionCandidate(highWatermark: state.highWatermark, now: now)
-      return candidate.flatMap { $0.isDue(config) ? $0 : nil }
+      return candidate.flatMap { $0.isDue(config) ? ($0, config) : nil }
     }
   }
 
   private static func beginCompaction(
-    _ candidate: CompactionCandidate, of partition: Partition, memory: Int, loadFactor: Double, now: Timestamp
+    _ candidate: CompactionCandidate, of partition: Partition, memory: Int, loadFactor: Double, _ time: DeletionPermit.Time
   ) throws(StorageError) -> LogRewrite? {
     try partition.withAttachedLog { state throws(StorageError) in
       try state.log.beginCompaction(
-        candidate, memory: memory, loadFactor: loadFactor, deletionGrace: state.replica.areAllInSync ? .zero : Self.deletionGrace, now: now)
+        candidate, memory: memory, loadFactor: loadFactor, deletionGrace: state.replica.areAllInSync ? .zero : Self.deletionGrace,
+        now: time.earliest, clockSpread: time.spread)
     }
   }
 
@@ -307,7 +340,7 @@ final class LogRewriter: Sendable {
   private func step(_ job: Job) {
     if self.isStopped { return }
     let before = self.environment.now()
-    if job.compacts, !self.settings.compacts {
+    if job.compacts, !self.settings.compacts || !job.partition.state.withLock({ self.hasReason(job, $0) }) {
       // Switched off. What is written already is written again once that is taken back: others may need the log, and the worker.
       self.abandon(job)
       return self.end(job, looksAgain: true)

@@ -13,10 +13,10 @@ struct SegmentSwap: Sendable {
   }
 
   /// Blocks, and holds the partition lock only for the swap itself. Returns the removal of the old segments; nil if the log was truncated
-  /// meanwhile and the new segment was dropped.
-  func run() throws(StorageError) -> SegmentRemoval? {
+  /// meanwhile or the swap `isWanted` no more, and the new segment was dropped.
+  func run(while isWanted: (Partition.State) -> Bool = { _ in true }) throws(StorageError) -> SegmentRemoval? {
     // One before it may not be settled yet: its marker must not be touched.
-    guard self.partition.withAttachedLog({ $0.log.beginReplacement(self.replacement) }) else {
+    guard self.partition.withAttachedLog({ isWanted($0) && $0.log.beginReplacement(self.replacement) }) else {
       do throws(DiskError) { try self.replacement.discard() } catch { throw .disk(error) }
       return nil
     }
@@ -28,6 +28,7 @@ struct SegmentSwap: Sendable {
     var removal: SegmentRemoval?
     if isCommitted {
       let outcome: Result<SegmentRemoval?, StorageError> = self.partition.stepWithAttachedLog { state, effects in
+        guard isWanted(state) else { return .success(nil) }
         do throws(StorageError) { return .success(try state.log.completeReplacement(self.replacement)) } catch {
           effects.failure = error
           return .failure(error)

@@ -54,6 +54,10 @@ struct FollowerLogWriter: Sendable {
     var answer = FetchAnswer(
       position: position, error: data.errorCode, highWatermark: Offset(data.highWatermark), logStartOffset: Offset(data.logStartOffset))
     if data.readOffset >= 0 { answer.readEndOffset = Offset(data.readEndOffset) }
+    answer.mustSync = data.mustSync
+    if let marks = data.compactions.first {
+      answer.compaction = .init(compactedEnd: Offset(marks.compactedEnd), removedTombstonesEnd: Offset(marks.removedTombstonesEnd))
+    }
     var records: ByteBuffer?
     if case .bytes(let bytes)? = data.records, let range = Self.range(of: bytes) {
       records = bytes
@@ -104,7 +108,7 @@ struct FollowerLogWriter: Sendable {
       // The log may have restarted at a batch that holds the leader's log start offset. Ours is to begin there as well.
       if start == state.log.logEndOffset { start = max(start, state.replica.follower?.log.logStartOffset ?? start) }
       let appended = try state.log.appendAsFollower(records, leaderEnd: answer.highWatermark, now: now)
-      if state.log.logStartOffset < start { try state.log.advanceLogStart(to: min(start, state.log.logEndOffset)) }
+      if state.log.logStartOffset < start { try LogStartRecorder(self.partition).advance(to: min(start, state.log.logEndOffset), &state) }
       if appended == nil { return .appendFailed(.corruptMessage) }
       state.appendFailures.succeed()
       PartitionFlusher(self.partition).noteAppend(didRoll: appended?.didRoll == true, &state)
@@ -140,13 +144,22 @@ struct FollowerLogWriter: Sendable {
     var restartOffset: Offset?
     let start = state.log.logStartOffset
     if start == state.log.logEndOffset, let first = Self.range(of: records)?.lowerBound, first < start { restartOffset = first }
-    if restartOffset == nil, try !state.log.noteGaps(in: records, leaderEnd: response.highWatermark) { return false }
+    if restartOffset == nil, try !Self.noteCompaction(records, of: response, in: &state.log) { return false }
     // Responses that arrive before the replay are dropped, so the leader has to start over after it.
     var response = response
     response.readEndOffset = nil
     let append = DeferredAppend(response: response, records: records, restartOffset: restartOffset)
     if state.followerWriter.deferredAppend.put(append) { effects.defersAppend = true }
     return true
+  }
+
+  /// Notes what compaction has removed from the leader's log. Returns whether the checkpoints have to be written before the append.
+  private static func noteCompaction(
+    _ records: ByteBuffer, of response: FetchAnswer, in log: inout PartitionLog
+  ) throws(StorageError) -> Bool {
+    let hasNewGaps: Bool = try log.noteGaps(in: records, leaderEnd: response.highWatermark)
+    guard let marks = response.compaction else { return hasNewGaps }
+    return log.noteRemovedTombstones(below: marks.removedTombstonesEnd) || hasNewGaps
   }
 
   /// Carries out `defersAppend`.
@@ -167,7 +180,7 @@ struct FollowerLogWriter: Sendable {
     } work: { offset, log throws(StorageError) in
       try log.truncateFully(to: offset, now: self.environment.wallClock())
       // The replay must not be deferred again: until it has appended, the log ends before the follower's position.
-      if try log.noteGaps(in: append.records, leaderEnd: append.response.highWatermark) {
+      if try Self.noteCompaction(append.records, of: append.response, in: &log) {
         try self.partition.surroundings.directory.store.writeCheckpoints()
       }
     } finish: { _, failure, state, effects in
@@ -222,6 +235,7 @@ struct FollowerLogWriter: Sendable {
         try log.restart(after: summary, producers: start.producers, now: now)
       }
     } finish: { cut, failure, state, effects in
+      if failure == nil { LogStartRecorder(self.partition).noteCut(&state) }
       if let failure {
         // A log that is still in service is as before: the leader says again what is to go.
         if state.log.state == .online, !state.log.hasFailedSync {

@@ -1,3 +1,4 @@
+import Base
 import Environment
 import LogCore
 import Model
@@ -7,6 +8,8 @@ import Storage
 import Synchronization
 
 /// Deletes the oldest records of one partition, by the topic's retention or for DeleteRecords, and reports the new log start offset.
+///
+/// Only the leader expires records, and only with a `DeletionPermit`. A follower removes the segments below the start that it was told.
 struct LogRetention: Sendable {
   private let partition: Partition
 
@@ -17,7 +20,8 @@ struct LogRetention: Sendable {
   func deleteRecords(before offset: Int64, clientID: String?, isLogged: Bool = true) -> Result<Offset, ErrorCode.Refusal> {
     var hasMoved = false
     let result: Result<Offset, ErrorCode.Refusal> = self.partition.step { state, effects in
-      if let resignation = state.replica.leader.resignation { return .failure(.init(code: resignation)) }
+      let (now, lease): (Instant, BrokerLease) = (self.partition.environment.now(), self.partition.surroundings.lease.current)
+      if let refusal = state.replica.leader.refusalToSpeak(now: now, lease: lease) { return .failure(.init(code: refusal)) }
       let target = offset == -1 ? state.replica.leader.highWatermark : Offset(offset)
       guard target >= .zero, target <= state.replica.leader.highWatermark else { return .failure(.init(code: .offsetOutOfRange)) }
       do throws(StorageError) {
@@ -49,6 +53,19 @@ struct LogRetention: Sendable {
     if let start { self.partition.events.record(.recordsDeleted(self.partition.topicPartition, logStartOffset: start, cause: .retention)) }
   }
 
+  /// Whether this replica leads, and may expire no records at the moment.
+  var awaitsPermit: Bool {
+    self.partition.surroundings.lease.deletionTime(self.partition.environment) == nil
+      && self.partition.state.withLock { $0.replica.isActiveLeader }
+  }
+
+  /// The time by which this replica may expire records; nil if it may not.
+  private func expiryTime(_ state: Partition.State) -> Timestamp? {
+    let environment: any Environment = self.partition.environment
+    if environment.makes(.followerAppliesRetention), state.role == .follower { return environment.wallClock() }
+    return state.replica.isActiveLeader ? self.partition.surroundings.lease.deletionTime(environment)?.earliest : nil
+  }
+
   /// Applies retention now, and has the files removed. Blocks: on the background lane.
   func run(_ remover: LogRemover) {
     do throws(StorageError) {
@@ -70,11 +87,16 @@ struct LogRetention: Sendable {
   }
 
   private func takeSegments(now: Timestamp, isPrepared: Bool = false, isDiskFull: Bool = false) throws(StorageError) -> SegmentRemoval? {
-    let now = self.partition.environment.makes(.expiresRecordsEarly) ? Timestamp(now.rawValue + 1_000) : now
-    let ticket = try self.partition.withAttachedLog { state throws(StorageError) in
+    var expiryConfig: LogConfig?
+    let ticket = try self.partition.withAttachedLog { state throws(StorageError) -> RetentionTicket? in
+      guard state.isInService else { return nil }
+      let expiryTime: Timestamp? = self.expiryTime(state)
+      if expiryTime != nil, !state.log.isTiered { expiryConfig = state.log.config }
+      var now: Timestamp = min(now, expiryTime ?? now)
+      if self.partition.environment.makes(.expiresRecordsEarly) { now = Timestamp(now.rawValue + 1_000) }
       let uploadedEnd: Offset = state.tiering.remote?.uploadedEnd(of: state.log.lineage) ?? .zero
-      return state.isInService
-        ? try state.log.beginRetention(highWatermark: state.highWatermark, uploadedEnd: uploadedEnd, now: now, isDiskFull: isDiskFull) : nil
+      return try state.log.beginRetention(
+        highWatermark: state.highWatermark, uploadedEnd: uploadedEnd, now: now, isDiskFull: isDiskFull, expiresRecords: expiryTime != nil)
     }
     guard let ticket else { return nil }
     let isCheckpointed: Bool
@@ -87,7 +109,9 @@ struct LogRetention: Sendable {
     let outcome: Result<SegmentRemoval?, StorageError> = self.partition.stepWithAttachedLog { state, effects in
       do throws(StorageError) {
         let before: Offset = state.log.logStartOffset
-        let removal = try state.log.completeRetention(ticket, isCheckpointed: isCheckpointed)
+        // The role or the configs may have changed while the ticket ran.
+        let isWanted: Bool = expiryConfig.map { $0.hasSameRetention(as: state.log.config) && self.expiryTime(state) != nil } ?? true
+        let removal = try state.log.completeRetention(ticket, isCheckpointed: isCheckpointed, isWanted: isWanted)
         self.noteLogStart(&state, &effects)
         if removal != nil, !state.log.isTiered || state.log.logStartOffset > before { start = state.log.logStartOffset }
         // Under the lock, as a deletion is: files are renamed by their paths, and a recreated topic has the same ones.
@@ -112,7 +136,15 @@ struct LogRetention: Sendable {
     let offset = state.log.logStartOffset
     switch state.role {
     case .leader: self.partition.handle(Partition.Machine.Input.logStartAdvanced(to: offset), &state, &effects)
-    case .follower: self.partition.handle(Partition.Follower.Input.logStartAdvanced(to: offset), &state, &effects)
+    case .follower:
+      self.partition.handle(Partition.Follower.Input.logStartAdvanced(to: offset), &state, &effects)
+      LogStartRecorder(self.partition).storeIfNeeded(&state)
     }
+  }
+}
+
+extension LogConfig {
+  fileprivate func hasSameRetention(as other: LogConfig) -> Bool {
+    self.retentionAge == other.retentionAge && self.retentionBytes == other.retentionBytes && self.tiering == other.tiering
   }
 }

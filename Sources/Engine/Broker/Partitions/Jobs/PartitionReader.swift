@@ -155,6 +155,7 @@ struct PartitionReader: Sendable {
         currentLeaderEpoch: interest.currentLeaderEpoch)
       let start = readOffset ?? interest.fetchOffset
       fetch.readOffset = start
+      if interest.syncedOffset >= .zero { fetch.syncedOffset = interest.syncedOffset }
       if let refusal = state.replica.leader.refusal(of: fetch) { return FetchRead(refusal) }
       if interest.fetchOffset < state.log.logStartOffset { return FetchRead(.offsetOutOfRange) }
       var read = FetchRead()
@@ -188,6 +189,10 @@ struct PartitionReader: Sendable {
       } catch {
         if !Self.isExpected(error), Self.isNews(error, &state) { failure = error }
         return FetchRead(self.readErrorCode(error))
+      }
+      read.mustSync = fetch.syncedOffset != nil && state.replica.leader.awaitsSync(of: replica.node)
+      if start < read.highWatermark, let marks = state.log.compactionMarks {
+        read.compaction = CompactionMarks(compactedEnd: marks.compactedEnd, removedTombstonesEnd: marks.removedTombstonesEnd)
       }
       read.logEndOffset = state.log.logEndOffset
       read.owesOffsets = state.replica.leader.owesOffsets(to: replica.node)

@@ -48,10 +48,13 @@ struct PartitionTiering: Sendable {
       }
       var (stableEnd, failure): (Offset, StorageError?) = (state.log.logStartOffset, nil)
       do throws(StorageError) { stableEnd = try state.lastStableOffset() } catch { failure = error }
+      let expiryTime: Timestamp? = self.partition.surroundings.lease.deletionTime(environment)?.earliest
+      var config: LogConfig = state.log.config
+      if expiryTime == nil { (config.retentionAge, config.retentionBytes) = (nil, nil) }
       var log: LocalLog = LocalLog(
         role: role, lineage: state.log.lineage, highWatermark: state.highWatermark, lastStableOffset: stableEnd,
         segments: state.log.segmentSummaries(failure: &failure), remoteMaxTimestamp: state.log.remoteMaxTimestamp,
-        config: state.log.config, time: environment.wallClock())
+        config: config, time: expiryTime ?? environment.wallClock())
       (log.inheritedEnd, log.isCopy) = (state.tiering.inheritedEnd, state.settings.isReadOnly)
       log.restoreSource = state.log.config.restoreSource(of: self.partition.key.partition)
       log.truncationOffset = state.log.isTiered ? state.settings.mirroring?.truncationOffsets[self.partition.key.partition] : nil

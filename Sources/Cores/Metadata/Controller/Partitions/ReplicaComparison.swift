@@ -1,0 +1,149 @@
+import Model
+
+/// Chooses the leader of a partition that has no clean candidate, from the log ends that its replicas reported.
+///
+/// A log that ends in a later epoch can lack committed records: those of an earlier epoch can be committed over it (figure 8 of the Raft
+/// paper). So logs are ranked only among the former members of the ISR and ELR, which all matched the last leader's.
+struct ReplicaComparison {
+  private typealias LogEnd = UncleanElections.LogEnd
+
+  private let request: ElectUncleanLeader
+  private let partition: PartitionImage
+  private let state: ControllerMachine
+  private let mayLead: (NodeID) -> Bool
+  /// Of the replicas that may lead, in the order of the assignment.
+  private let ends: [LogEnd]
+
+  init(_ request: ElectUncleanLeader, _ plan: PartitionPlan, on state: ControllerMachine) {
+    self.request = request
+    self.partition = plan.partition
+    self.state = state
+    self.mayLead = plan.mayLead
+    self.ends = plan.assignedReplicas.filter(plan.mayLead).compactMap { replica in request.logEnds.first { $0.replica == replica } }
+  }
+
+  /// The unconfirmed replica with the longest log. A majority must have responded, with every unconfirmed replica that runs, and none may
+  /// know of a commit that it lacks. So it takes more than one damaged disk to be misled.
+  var confirmed: NodeID? {
+    let awaited: [NodeID] = self.partition.awaitedReplicas
+    guard awaited.allSatisfy(self.hasReported), !awaited.isEmpty || self.partition.isMajority(self.ends.map(\.replica)),
+      self.partition.unconfirmedReplicas.allSatisfy(self.isAccountedFor),
+      let best = Self.best(self.ends.filter { self.partition.unconfirmedReplicas.contains($0.replica) || awaited.contains($0.replica) })
+    else { return nil }
+    return self.ends.contains { self.knowsCommit($0, missingFrom: best) } ? nil : best.replica
+  }
+
+  /// The replica that has the most of what was committed, if every former member may have lost unsynced records.
+  var mostComplete: NodeID? {
+    let reported: [NodeID] = self.ends.map(\.replica).filter(self.hasReported)
+    guard self.state.canCompareSuspects(of: self.partition, among: reported),
+      self.partition.assignedReplicas.allSatisfy(self.isAccountedFor),
+      let member = Self.best(self.ends.filter { self.partition.formerMembers.contains($0.replica) })
+    else { return nil }
+    var best: LogEnd = member
+    // Each step moves to a later epoch or a longer log, and may make another replica's log an extension.
+    for _ in self.ends.indices {
+      let better: [LogEnd] = self.ends.filter { self.knowsCommit($0, missingFrom: best) || self.extends($0, best) }
+      guard let next = Self.best(better) else { break }
+      best = next
+    }
+    // If two logs continue the member's in different ways, either may be the one that was committed. An operator has to choose.
+    let isAmbiguous: Bool = self.ends.contains { other in
+      self.extends(other, member) && (other.leaderEpoch, other.endOffset) != (best.leaderEpoch, best.endOffset)
+        && !self.extends(best, other) && !self.knowsCommit(best, missingFrom: other)
+    }
+    return isAmbiguous || self.ends.contains { self.knowsCommit($0, missingFrom: best) } ? nil : best.replica
+  }
+
+  /// The choice of an unclean election. Only an operator can choose a copy that a reassignment has not finished.
+  var longest: NodeID? {
+    let mayBeUnfinished: Bool = self.request.isForced || mutates(self.state.mutant, .electsUnfinishedCopy)
+    let candidates: [LogEnd] = self.ends.filter { mayBeUnfinished || !self.partition.isUnfinishedCopy($0.replica) }
+    return (mutates(self.state.mutant, .uncleanTakesTheFirst) ? candidates.first : Self.best(candidates))?.replica
+  }
+
+  /// Of equal logs, the first.
+  private static func best(_ ends: [LogEnd]) -> LogEnd? {
+    ends.max { ($0.leaderEpoch, $0.endOffset) < ($1.leaderEpoch, $1.endOffset) }
+  }
+
+  private func hasReported(_ node: NodeID) -> Bool { self.ends.contains { $0.replica == node && $0.endOffset != .unknown } }
+
+  /// It has responded, or cannot be asked.
+  private func isAccountedFor(_ node: NodeID) -> Bool {
+    !self.mayLead(node) || self.request.withoutLog.contains(node) || self.ends.contains { $0.replica == node }
+  }
+
+  private var resyncEpoch: LeaderEpoch {
+    self.state.image.mirrors[self.request.partition.topicID]?[self.request.partition.partition].truncationEpoch ?? .unknown
+  }
+
+  /// Records that an unclean election or a resync gave up do not count. An emptied log has no epoch, and its end all the same.
+  private func knowsCommit(_ witness: LogEnd, missingFrom other: LogEnd) -> Bool {
+    var lossEpoch: LeaderEpoch = self.partition.uncleanLeaderEpoch
+    if !mutates(self.state.mutant, .awaitsResyncedRecords) { lossEpoch = max(lossEpoch, self.resyncEpoch) }
+    if witness.committedEpoch < lossEpoch { return false }
+    return witness.highWatermark > other.endOffset || (witness.committedEpoch > other.leaderEpoch && other.leaderEpoch != .unknown)
+  }
+
+  /// Whether `longer` has all of `other`, and more.
+  private func extends(_ longer: LogEnd, _ other: LogEnd) -> Bool {
+    guard longer.endOffset > other.endOffset, longer.leaderEpoch >= max(other.leaderEpoch, self.resyncEpoch) else { return false }
+    if other.leaderEpoch == .unknown || other.leaderEpoch == longer.leaderEpoch { return true }
+    return longer.epochEnds[other.leaderEpoch].map { $0 >= other.endOffset } ?? false
+  }
+}
+
+extension PartitionImage {
+  /// Whether these are more than half of the replicas. Those that a reassignment adds may have nothing yet, and can bear no witness, unless
+  /// there are no others any more.
+  fileprivate func isMajority(_ replicas: [NodeID]) -> Bool {
+    let original: [NodeID] = self.assignedReplicas.filter { !self.addingReplicas.contains($0) }
+    let witnesses: [NodeID] = original.isEmpty ? self.assignedReplicas : original
+    return replicas.count { witnesses.contains($0) } * 2 > witnesses.count
+  }
+
+  /// The replicas that had every committed record when they last ran. One can be listed twice.
+  var formerMembers: [NodeID] {
+    self.inSyncReplicas + self.eligibleLeaderReplicas + self.suspectReplicas + self.lastKnownEligibleLeaderReplicas
+  }
+
+  fileprivate func isUnfinishedCopy(_ node: NodeID) -> Bool {
+    self.addingReplicas.contains(node) && !self.formerMembers.contains(node) && self.addingReplicas.count < self.assignedReplicas.count
+  }
+}
+
+extension ControllerMachine {
+  /// Kafka brokers cannot report their logs, and a Kafka controller would not ask for them.
+  var comparesLogs: Bool {
+    !self.image.hasKafkaBrokers && !self.sessions.hasKafkaVoters && !mutates(self.mutant, .electsWithoutComparing)
+  }
+
+  /// Whether `ReplicaComparison` may find a leader without an unclean election.
+  func canCompareLogs(_ partition: PartitionImage) -> Bool {
+    let running: [NodeID] = partition.assignedReplicas.filter {
+      self.image.isActive($0) && self.image.hasOnline(partition.directory(of: $0), $0)
+    }
+    if !partition.awaitedReplicas.isEmpty { return partition.awaitedReplicas.allSatisfy(running.contains) }
+    if partition.isMajority(running), running.contains(where: partition.unconfirmedReplicas.contains) { return true }
+    return self.canCompareSuspects(of: partition, among: running)
+  }
+
+  /// All former members must be among `replicas`, and no other replica may be starting. A majority is needed too, except for a last
+  /// leader that was the only member and has synced its records, and except without an ELR, as in Kafka.
+  fileprivate func canCompareSuspects(of partition: PartitionImage, among replicas: [NodeID]) -> Bool {
+    let members: [NodeID] = partition.formerMembers
+    let isSynced: Bool = members.allSatisfy(partition.unconfirmedReplicas.contains)
+    let isAlone: Bool = members.allSatisfy { partition.lastKnownEligibleLeaderReplicas == [$0] }
+    guard self.comparesLogs, partition.awaitedReplicas.isEmpty, !members.isEmpty, members.allSatisfy(replicas.contains),
+      isSynced ? isAlone : !self.keepsEligible || partition.isMajority(replicas)
+    else { return false }
+    return !self.hasStartingReplica(partition)
+  }
+
+  func hasStartingReplica(_ partition: PartitionImage) -> Bool {
+    partition.assignedReplicas.contains { node in
+      self.image.broker(node).map { $0.isFenced && !$0.isInControlledShutdown && self.sessions.isLive(node, $0.epoch) } ?? false
+    }
+  }
+}

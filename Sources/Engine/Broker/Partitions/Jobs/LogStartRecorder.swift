@@ -1,0 +1,85 @@
+import Base
+import Environment
+import Model
+import Replication
+import Storage
+import Synchronization
+
+/// Stores a follower's log start offset. The follower reports only a stored one, so deleted records do not return after a crash.
+struct LogStartRecorder: Sendable {
+  /// Stored in `Partition.State`, under the partition lock.
+  struct State: Sendable {
+    /// After a crash, the log starts here or later.
+    fileprivate(set) var stored: Offset
+    fileprivate var isQueued: Bool = false
+
+    init(stored: Offset) { self.stored = stored }
+  }
+
+  /// The partitions of one log directory that share its next checkpoint write. Each is listed at most once.
+  final class Queue: Sendable {
+    fileprivate let partitions: Mutex<[Partition]> = Mutex([])
+  }
+
+  private static let retryInterval: Duration = .milliseconds(500)
+  private let partition: Partition
+
+  init(_ partition: Partition) { self.partition = partition }
+
+  /// Runs under the lock.
+  func advance(to offset: Offset, _ state: inout Partition.State) throws(StorageError) {
+    state.logStart.stored = min(state.logStart.stored, state.log.logStartOffset)
+    try state.log.advanceLogStart(to: offset)
+    self.storeIfNeeded(&state)
+  }
+
+  /// Runs under the lock, after a truncation or a restart of the log. Either can move its start both ways.
+  func noteCut(_ state: inout Partition.State) {
+    state.logStart.stored = min(state.logStart.stored, state.log.logStartOffset)
+    self.storeIfNeeded(&state)
+  }
+
+  /// Runs under the lock.
+  func storeIfNeeded(_ state: inout Partition.State) {
+    guard state.logStart.stored < state.log.logStartOffset, !state.logStart.isQueued else { return }
+    state.logStart.isQueued = true
+    let (directory, environment): (ServedDirectory, any Environment) = (self.partition.surroundings.directory, self.partition.environment)
+    let isFirst: Bool = directory.logStarts.partitions.withLock { partitions in
+      partitions.append(self.partition)
+      return partitions.count == 1
+    }
+    if isFirst { environment.submit(to: .follower(worker: 0)) { Self.write(directory) } }
+  }
+
+  /// Blocks. The periodic checkpoint reports a write that fails.
+  private static func write(_ directory: ServedDirectory) {
+    let partitions: [Partition] = directory.logStarts.partitions.withLock { exchange(&$0, with: []) }
+    let starts: [Offset] = partitions.map { partition in
+      partition.withAttachedLog { state in
+        state.logStart.isQueued = false
+        return state.log.logStartOffset
+      }
+    }
+    if directory.health.hasFailed { return }
+    do throws(StorageError) { try directory.store.writeCheckpoints() } catch {
+      for partition in partitions { Self(partition).retry() }
+      return
+    }
+    for (partition, start) in zip(partitions, starts) {
+      partition.stepWithAttachedLog { state, effects in
+        state.logStart.stored = min(start, state.log.logStartOffset)
+        partition.handle(Partition.Follower.Input.logStartStored(state.logStart.stored), &state, &effects)
+      }
+    }
+  }
+
+  private func retry() {
+    // On a full disk, the deleted segments have to go first.
+    self.partition.surroundings.tiering.applyRetention(to: self.partition) { [weak partition = self.partition] in
+      _ = partition?.environment.schedule(after: Self.retryInterval) { [weak partition] in
+        guard let partition else { return }
+        partition.state.withLock { if $0.isInService { Self(partition).storeIfNeeded(&$0) } }
+      }
+    }
+  }
+}

@@ -1,0 +1,246 @@
+import Base
+import Model
+import Testing
+
+@testable import ConfigCore
+@testable import Metadata
+
+/// The controller keeps committed records while settings, assignments and features change during a failure.
+@Suite("The controller under change")
+struct ChangeSafetyTests {
+  /// Each promise holds. `ControllerModelTests` checks that its mutant breaks it.
+  static let promises: [ControllerMutant: @Sendable (ControllerMutant?) throws -> Bool] = [
+    .electsWithoutComparing: Self.electsTheMostCompleteLog, .trustsUnregisteredLeader: Self.unregisteredBrokerDoesNotLead,
+    .ignoresUnsyncedTopics: Self.goesByThePolicyOfTheCrash, .revertDropsCopies: Self.dropsOnlyTheAbsentTarget,
+    .electsUnfinishedCopy: Self.electsNoUnfinishedCopy, .toleratesLateMetadata: Self.fencesLateBroker,
+    .recreatesUnseenTopic: Self.awaitsDeletionBeforeCreation,
+  ]
+
+  @Test(arguments: ControllerMutant.allCases.filter { Self.promises[$0] != nil }) func promiseHolds(mutant: ControllerMutant) throws {
+    let holds = try #require(Self.promises[mutant])
+    #expect(try holds(nil))
+  }
+
+  private struct Cluster {
+    var harness = MachineHarness()
+    let id: TopicIDPartition
+
+    init(_ mutant: ControllerMutant? = nil, replicas: [Int32] = [1, 2, 3], minInSync: Int = 2, unclean: Bool = false) throws {
+      self.harness.machine.mutant = mutant
+      for node in Int32(1)...5 { try self.harness.addBroker(node) }
+      self.id = try self.harness.createTopic("t", replicas, minInSync: minInSync, unclean: unclean)
+    }
+
+    var partition: PartitionImage { self.harness.image.partition(self.id)! }
+
+    mutating func fence(_ nodes: Int32...) throws { for node in nodes { try self.harness.fence(node) } }
+
+    /// They return without proof that they kept their records.
+    mutating func restart(_ nodes: Int32...) throws { for node in nodes { try self.harness.addBroker(node, incarnation: 2) } }
+
+    mutating func reassign(_ replicas: [Int32]?) throws -> ErrorCode? {
+      try self.harness.run(AlterPartitionReassignments([.init("t", PartitionID(0), replicas?.map { NodeID($0) })]))[0].error?.code
+    }
+
+    mutating func setEligible(_ isOn: Bool) throws {
+      try self.harness.run(UpdateFeatures([.init(EligibleLeaderReplicasVersion.feature, isOn ? 1 : 0, isOn ? 1 : 2)]))
+    }
+
+    /// Each log is given as the ends of its leader epochs. Returns the leader afterwards.
+    mutating func compare(_ logs: KeyValuePairs<Int32, KeyValuePairs<Int32, Int64>>, isForced: Bool = false) -> Int32 {
+      let ends = logs.map { node, epochs in
+        var end = UncleanElections.LogEnd(
+          NodeID(node), leaderEpoch: LeaderEpoch(epochs.last?.key ?? -1), endOffset: Offset(epochs.last?.value ?? 0))
+        for (epoch, offset) in epochs { end.epochEnds[LeaderEpoch(epoch)] = Offset(offset) }
+        return end
+      }
+      _ = try? self.harness.run(
+        ElectUncleanLeader(self.id, partitionEpoch: self.partition.partitionEpoch, logEnds: ends, isForced: isForced))
+      return self.partition.leader.rawValue
+    }
+  }
+
+  // MARK: Elections
+
+  private static func electsTheMostCompleteLog(_ mutant: ControllerMutant?) throws -> Bool {
+    var cluster = try Cluster(mutant)
+    try cluster.fence(3, 2, 1)
+    try cluster.restart(2, 3, 1)
+    return cluster.compare([1: [0: 2], 2: [0: 9], 3: [0: 7]]) == 2 && cluster.partition.uncleanLeaderEpoch == cluster.partition.leaderEpoch
+  }
+
+  @Test func waitsForEveryFormerMemberAndEveryRunningReplica() throws {
+    var cluster = try Cluster()
+    try cluster.fence(3, 2, 1)
+    try cluster.restart(2, 3, 1)
+    try cluster.fence(2)
+    #expect(cluster.partition.suspectReplicas == nodes(2, 1))
+    #expect(cluster.compare([1: [0: 2], 3: [0: 7]]) == -1)
+    try cluster.harness.unfence(2)
+    #expect(cluster.compare([1: [0: 2], 2: [0: 3]]) == -1)
+    #expect(cluster.compare([1: [0: 2], 2: [0: 3], 3: [0: 3, 1: 7]]) == 3)
+    #expect(cluster.partition.suspectReplicas.isEmpty)
+  }
+
+  @Test func aLaterEpochAloneDoesNotWin() throws {
+    var cluster = try Cluster(minInSync: 1)
+    try cluster.fence(3, 2, 1)
+    try cluster.restart(2, 3, 1)
+    #expect(cluster.compare([1: [0: 5], 2: [0: 3, 1: 9], 3: [0: 1]]) == 1)
+  }
+
+  @Test func twoDifferentContinuationsNeedAnOperator() throws {
+    var cluster = try Cluster(minInSync: 1)
+    try cluster.fence(3, 2, 1)
+    try cluster.restart(2, 3, 1)
+    #expect(cluster.compare([1: [0: 3], 2: [0: 3, 1: 4], 3: [0: 5]]) == -1)
+    #expect(cluster.compare([1: [0: 3], 2: [0: 3, 1: 4], 3: [0: 5]], isForced: true) == 2)
+  }
+
+  @Test func withoutAnELRTheLastMemberIsComparedToo() throws {
+    var cluster = try Cluster(minInSync: 1)
+    try cluster.setEligible(false)
+    try cluster.fence(3, 2, 1)
+    try cluster.restart(1)
+    #expect(cluster.partition.leader == .none)
+    #expect(cluster.compare([1: [0: 3]]) == 1)
+    #expect(cluster.partition.uncleanLeaderEpoch == cluster.partition.leaderEpoch)
+  }
+
+  @Test func turningTheELROffDoesNotTrustTheLastKnownLeader() throws {
+    var cluster = try Cluster(minInSync: 1)
+    try cluster.fence(3, 2, 1)
+    try cluster.harness.run(MachineHarness.registration(1, incarnation: 2))
+    try cluster.setEligible(false)
+    try cluster.restart(2)
+    try cluster.harness.unfence(1)
+    #expect(cluster.compare([1: [0: 3], 2: [0: 5]]) == 2)
+  }
+
+  @Test func turningTheELROnKeepsEveryMemberOfAnOfflineISR() throws {
+    var cluster = try Cluster(minInSync: 1)
+    try cluster.setEligible(false)
+    cluster.harness.activate()
+    cluster.harness.outlive(4, 5)
+    try cluster.fence(1)
+    #expect(cluster.partition.inSyncReplicas == nodes(1, 2, 3))
+    try cluster.setEligible(true)
+    _ = cluster.harness.session(.deactivated)
+    try cluster.harness.addBroker(2, incarnation: 2, previousEpoch: cluster.harness.image.broker(NodeID(2))!.epoch)
+    #expect(cluster.partition.leader == NodeID(2))
+  }
+
+  private static func unregisteredBrokerDoesNotLead(_ mutant: ControllerMutant?) throws -> Bool {
+    var cluster = try Cluster(mutant, minInSync: 1)
+    try cluster.fence(3, 2, 1)
+    try cluster.harness.run(UnregisterBroker(nodeID: NodeID(1)))
+    try cluster.restart(1, 3)
+    return cluster.compare([1: [0: 2], 3: [0: 2]]) == -1
+  }
+
+  private static func goesByThePolicyOfTheCrash(_ mutant: ControllerMutant?) throws -> Bool {
+    var cluster = try Cluster(mutant)
+    try cluster.fence(3, 2, 1)
+    var registration = MachineHarness.registration(2, incarnation: 2)
+    (registration.syncedEpoch, registration.unsyncedTopics) = (cluster.harness.image.broker(NodeID(2))!.epoch, [cluster.id.topicID])
+    try cluster.harness.run(registration)
+    try cluster.harness.unfence(2)
+    try cluster.restart(3)
+    return cluster.compare([2: [0: 2], 3: [0: 2]]) == -1
+  }
+
+  // MARK: Reassignments
+
+  private static func halfMoved(_ mutant: ControllerMutant?, minInSync: Int) throws -> Cluster {
+    var cluster = try Cluster(mutant, minInSync: minInSync)
+    try cluster.fence(2, 3, 5)
+    _ = try cluster.reassign([1, 4, 5])
+    try cluster.harness.alter(cluster.id, [1, 4])
+    return cluster
+  }
+
+  private static func dropsOnlyTheAbsentTarget(_ mutant: ControllerMutant?) throws -> Bool {
+    try [1, 2].allSatisfy { minimum in
+      var cluster = try Self.halfMoved(mutant, minInSync: minimum)
+      try cluster.harness.run(GiveUpReassignmentTargets(nodes(5)))
+      return cluster.partition.assignedReplicas == nodes(1, 4, 2) && cluster.partition.inSyncReplicas == nodes(1, 4)
+        && !cluster.partition.isReassigning
+    }
+  }
+
+  @Test func aCancellationKeepsTheMinimum() throws {
+    var (strict, lax) = (try Self.halfMoved(nil, minInSync: 2), try Self.halfMoved(nil, minInSync: 1))
+    #expect(try strict.reassign(nil) == .invalidReplicaAssignment)
+    #expect(try lax.reassign(nil) == nil)
+  }
+
+  private static func electsNoUnfinishedCopy(_ mutant: ControllerMutant?) throws -> Bool {
+    var cluster = try Cluster(mutant, replicas: [1, 2], minInSync: 1, unclean: true)
+    try cluster.fence(2)
+    _ = try cluster.reassign([1, 3])
+    try cluster.fence(1)
+    guard cluster.compare([3: [0: 1]]) == -1 else { return false }
+    _ = try cluster.reassign([1])
+    return !cluster.partition.isReplica(NodeID(3))
+  }
+
+  // MARK: Late metadata
+
+  private static func fencesLateBroker(_ mutant: ControllerMutant?) throws -> Bool {
+    var cluster = try Cluster(mutant)
+    let (offset, brokers) = (cluster.harness.image.offset, cluster.harness.image.brokers)
+    cluster.harness.activate()
+    cluster.harness.commit([.noOp])
+    var verdicts: [Bool] = []
+    for _ in 0..<3 {
+      for broker in brokers.dropFirst() { try cluster.harness.heartbeat(broker.nodeID.rawValue, broker.epoch) }
+      verdicts.append(try cluster.harness.heartbeat(1, brokers[0].epoch, offset: offset).isCaughtUp)
+      _ = cluster.harness.session(.timeAdvanced, after: .seconds(5))
+    }
+    guard verdicts == [true, true, false], cluster.harness.machine.brokersWithLateMetadata == nodes(1) else { return false }
+    try cluster.harness.heartbeat(1, brokers[0].epoch, offset: offset, fence: true)
+    guard case .brokerRegistrationChange(let change)? = cluster.harness.log.last, change.cause == .lateMetadata else { return false }
+    return try !cluster.harness.heartbeat(1, brokers[0].epoch).isFenced && cluster.harness.machine.brokersWithLateMetadata.isEmpty
+  }
+
+  @Test func brokersThatAreAllLateKeepTheirLeases() throws {
+    var cluster = try Cluster()
+    let offset = cluster.harness.image.offset
+    cluster.harness.activate()
+    cluster.harness.commit([.noOp])
+    for _ in 0..<5 {
+      for broker in cluster.harness.image.brokers {
+        #expect(try cluster.harness.heartbeat(broker.nodeID.rawValue, broker.epoch, offset: offset).isCaughtUp)
+      }
+      _ = cluster.harness.session(.timeAdvanced, after: .seconds(5))
+    }
+  }
+
+  private static func awaitsDeletionBeforeCreation(_ mutant: ControllerMutant?) throws -> Bool {
+    var cluster = try Cluster(mutant)
+    cluster.harness.activate()
+    cluster.harness.commit([.removeTopic(id: cluster.id.topicID)])
+    func creates(_ name: String) -> Bool {
+      var request = CreateTopics([.init(name, numPartitions: 1, replicationFactor: 1)])
+      request.awaitsDeletions = true
+      return (try? cluster.harness.run(request))?.first?.code == ErrorCode.none
+    }
+    let brokers = cluster.harness.image.brokers
+    for broker in brokers.dropFirst() { try cluster.harness.heartbeat(broker.nodeID.rawValue, broker.epoch) }
+    guard !creates("t"), creates("other") else { return false }
+    try cluster.harness.heartbeat(1, brokers[0].epoch)
+    return creates("t")
+  }
+
+  @Test func eachBrokerIsToldTheLatestOtherClock() throws {
+    let image = try Cluster().harness.image
+    var clocks = PeerClocks()
+    clocks.note(Timestamp(9_000_000), of: NodeID(1), now: .origin)
+    #expect(clocks.latest(except: NodeID(1), in: image, now: .origin) == Timestamp(0))
+    for node in Int32(2)...5 { clocks.note(.none, of: NodeID(node), now: .origin) }
+    #expect(clocks.latest(except: NodeID(1), in: image, now: .origin) == .none)
+    clocks.note(Timestamp(1_000), of: NodeID(2), now: .origin)
+    clocks.note(Timestamp(2_000), of: NodeID(3), now: .origin)
+    #expect(clocks.latest(except: NodeID(1), in: image, now: .origin + .seconds(1)) == Timestamp(3_000))
+  }
+}

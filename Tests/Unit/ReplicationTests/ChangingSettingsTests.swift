@@ -1,0 +1,186 @@
+import Base
+import Model
+import Testing
+
+@testable import Replication
+
+/// A leader and its followers may know different settings, and each learns of a change at its own time.
+@Suite("Replication while settings change")
+struct ChangingSettingsTests {
+  /// Each promise holds, and is broken by its mutant.
+  static let promises: [Mutant: @Sendable (Mutant?) -> Bool] = [
+    .expandsUnderOldMinimum: Self.awaitsMetadataBelowMinimum, .appliesSettingsFirst: Self.replacedLeaderCommitsNothing,
+    .countsUnsyncedFollowers: Self.countsOnlySyncedRecords, .deletesWithoutElectable: Self.deletionWaitsForEligibleReplica,
+    .reportsUnstoredLogStart: Self.reportsOnlyStoredLogStart, .resumesAfterMissedTombstones: Self.copiesAgainAfterMissedTombstones,
+    .deletesByStaleConfig: Self.deletesOnlyWithCurrentConfigs, .deletesByOwnClock: Self.deletesByEarlierClock,
+  ]
+
+  @Test(arguments: Mutant.allCases.filter { Self.promises[$0] != nil }) func promiseHolds(mutant: Mutant) throws {
+    let holds = try #require(Self.promises[mutant])
+    #expect(holds(nil))
+    #if APUS_MUTANTS
+      #expect(!holds(mutant))
+    #endif
+  }
+
+  private static func leader(
+    _ mutant: Mutant?, durability: FlushPolicy.Durability = .written, watermark: Int64 = 0, inSync: [Int32], minInSync: Int = 1
+  ) -> LeaderHarness {
+    var leader = LeaderHarness(durability: durability, end: watermark, watermark: watermark, inSync: inSync, minInSync: minInSync)
+    #if APUS_MUTANTS
+      leader.machine.mutant = mutant
+    #endif
+    return leader
+  }
+
+  private static func awaitsMetadataBelowMinimum(_ mutant: Mutant?) -> Bool {
+    var leader = Self.leader(mutant, inSync: [1], minInSync: 2)
+    _ = leader.fetch(3, 0)
+    _ = leader.does(accepted(basis: 10, version: 11, inSync: [1, 3]), .appended(endOffset: Offset(5)))
+    _ = leader.fetch(3, 5)
+    let waited = leader.machine.highWatermark == .zero
+    _ = leader.does(.registrationChanged(LeaderHarness.registration(version: 11, inSync: [1, 3])))
+    return waited && leader.machine.highWatermark == Offset(5)
+  }
+
+  private static func replacedLeaderCommitsNothing(_ mutant: Mutant?) -> Bool {
+    var leader = Self.leader(mutant, inSync: [1], minInSync: 2)
+    _ = leader.does(
+      .appended(endOffset: Offset(5)), .registrationAnnounced(PartitionEpoch(12)),
+      .settingsChanged(LeaderSettings(flushPolicy: leader.machine.flushPolicy, minInSyncReplicas: 1)),
+      .registrationChanged(LeaderHarness.registration(leader: 2, epoch: 6, version: 12, inSync: [2])))
+    return leader.machine.highWatermark == .zero
+  }
+
+  private static func unsyncedFetch(_ offset: Int64, synced: Int64) -> LeaderHarness.Machine.Input {
+    var fetch = LeaderHarness.fetch(2, offset)
+    fetch.syncedOffset = Offset(synced)
+    return .followerFetched(fetch)
+  }
+
+  private static func countsOnlySyncedRecords(_ mutant: Mutant?) -> Bool {
+    var leader = Self.leader(mutant, durability: .flushed, inSync: [1, 2])
+    _ = leader.does(.appended(endOffset: Offset(5)), .flushed(upTo: Offset(5)), Self.unsyncedFetch(5, synced: 2))
+    let waited = leader.machine.highWatermark == Offset(2) && leader.machine.awaitsSync(of: NodeID(2))
+    _ = leader.fetch(2, 5)
+    return waited && leader.machine.highWatermark == Offset(5) && !leader.machine.awaitsSync(of: NodeID(2))
+  }
+
+  @Test func aNewFlushPolicyAppliesToEarlierFetches() {
+    var leader = Self.leader(nil, inSync: [1, 2, 3])
+    _ = leader.does(.appended(endOffset: Offset(5)), Self.unsyncedFetch(5, synced: 2))
+    _ = leader.does(.settingsChanged(LeaderSettings(flushPolicy: FlushPolicy(durability: .flushed))), .flushed(upTo: Offset(5)))
+    _ = leader.fetch(3, 5)
+    #expect(leader.machine.highWatermark == Offset(2))
+    #expect(leader.machine.owesOffsets(to: NodeID(2)))
+    _ = leader.does(.settingsChanged(LeaderSettings(flushPolicy: FlushPolicy(durability: .written))))
+    #expect(leader.machine.highWatermark == Offset(5))
+  }
+
+  private static func deletionWaitsForEligibleReplica(_ mutant: Mutant?) -> Bool {
+    var leader = Self.leader(mutant, watermark: 9, inSync: [1, 2], minInSync: 2)
+    var registration = LeaderHarness.registration(version: 11, inSync: [1])
+    registration.eligibleLeaderReplicas = [NodeID(2)]
+    let early = leader.does(
+      .registrationChanged(registration), .standingChanged(LeaderHarness.standing(2, isFenced: true)),
+      .standingChanged(LeaderHarness.standing(3, isFenced: true)), .logStartAdvanced(to: Offset(4)),
+      .awaitLowWatermark(1, offset: Offset(4)))
+    return !early.contains(.acknowledge(1)) && leader.fetch(2, 9, start: 4).contains(.acknowledge(1))
+  }
+
+  @Test func aReplicaJoinsOnlyWithAnAcknowledgedDeletion() {
+    var leader = Self.leader(nil, watermark: 9, inSync: [1, 2])
+    _ = leader.does(
+      .standingChanged(LeaderHarness.standing(3, isFenced: true)), .logStartAdvanced(to: Offset(4)),
+      .awaitLowWatermark(1, offset: Offset(4)))
+    #expect(leader.fetch(2, 9, start: 4).contains(.acknowledge(1)))
+    _ = leader.does(.standingChanged(LeaderHarness.standing(3)))
+    #expect(proposed(leader.fetch(3, 9)) == nil)
+    #expect(proposed(leader.fetch(3, 9, start: 4)) == [1, 2, 3])
+  }
+
+  // MARK: Followers
+
+  private struct Follower {
+    var machine: FollowerMachine
+
+    init(_ mutant: Mutant?, end: Int64, flushed: Int64? = nil) {
+      self.machine = FollowerMachine(
+        node: NodeID(2), settings: FollowerSettings(flushPolicy: FlushPolicy(durability: .written)),
+        log: LogPositions(logStartOffset: .zero, logEndOffset: Offset(end), flushedOffset: Offset(flushed ?? end), highWatermark: .zero),
+        lastEpoch: end == 0 ? .unknown : LeaderEpoch(5), storedLogStartOffset: .zero)
+      #if APUS_MUTANTS
+        self.machine.mutant = mutant
+      #endif
+      _ = self.does(.registrationChanged(LeaderHarness.registration(inSync: [1])))
+    }
+
+    mutating func does(_ input: FollowerMachine.Input) -> [FollowerMachine.Effect] {
+      var effects: [FollowerMachine.Effect] = []
+      self.machine.handle(input, now: .origin, into: &effects)
+      return effects
+    }
+
+    mutating func hears(_ change: (inout FetchAnswer) -> Void) -> [FollowerMachine.Effect] {
+      var answer = FetchAnswer(position: self.machine.position, highWatermark: Offset(100), logStartOffset: .zero)
+      change(&answer)
+      return self.does(.answered(answer))
+    }
+
+    mutating func restarts(compactedEnd: Int64, removedEnd: Int64) -> Bool {
+      self.hears { $0.compaction = CompactionMarks(compactedEnd: Offset(compactedEnd), removedTombstonesEnd: Offset(removedEnd)) }
+        .contains(.restart(at: .zero))
+    }
+  }
+
+  @Test func aFollowerSyncsWhenItsLeaderAsks() {
+    var follower = Follower(nil, end: 5, flushed: 2)
+    #expect(follower.machine.position.syncedOffset == Offset(2))
+    #expect(!follower.hears { _ in }.contains(.requestFlush))
+    #expect(follower.hears { $0.mustSync = true }.contains(.requestFlush))
+    #expect(follower.does(.flushed(upTo: Offset(5))) == [.fetch(follower.machine.position, notBefore: nil)])
+    #expect(follower.machine.position.syncedOffset == nil)
+  }
+
+  private static func reportsOnlyStoredLogStart(_ mutant: Mutant?) -> Bool {
+    var follower = Follower(mutant, end: 9)
+    _ = follower.does(.logStartAdvanced(to: Offset(4)))
+    let waited = follower.machine.position.logStartOffset == .zero
+    let effects = follower.does(.logStartStored(Offset(4)))
+    return waited && follower.machine.position.logStartOffset == Offset(4) && effects == [.fetch(follower.machine.position, notBefore: nil)]
+  }
+
+  private static func copiesAgainAfterMissedTombstones(_ mutant: Mutant?) -> Bool {
+    var follower = Follower(mutant, end: 9)
+    return !follower.restarts(compactedEnd: 50, removedEnd: 9) && follower.restarts(compactedEnd: 50, removedEnd: 10)
+  }
+
+  @Test func aNewCopyGoesOnUntilItCanHaveMissedATombstone() {
+    var follower = Follower(nil, end: 0)
+    #expect(follower.restarts(compactedEnd: 50, removedEnd: 20) == false)
+    _ = follower.does(.appended(endOffset: Offset(9), lastEpoch: LeaderEpoch(5)))
+    #expect(follower.restarts(compactedEnd: 80, removedEnd: 50) == false)
+    #expect(follower.restarts(compactedEnd: 80, removedEnd: 51) == true)
+  }
+
+  // MARK: Deleting
+
+  private static func time(
+    _ mutant: Mutant?, applied: Int64 = 7, peer: Int64 = -1, own: Int64 = 5_000, lease: BrokerLease = .unlimited
+  ) -> DeletionPermit.Time? {
+    var (permit, answer) = (DeletionPermit(), HeartbeatAnswer(isFenced: false))
+    (answer.configOffset, answer.peerClock, permit.mutant) = (Offset(7), Timestamp(peer), mutant)
+    permit.note(answer, now: .origin)
+    permit.noteApplied(Offset(applied))
+    return permit.time(wallClock: Timestamp(own), now: .origin + .milliseconds(100), lease: lease)
+  }
+
+  private static func deletesOnlyWithCurrentConfigs(_ mutant: Mutant?) -> Bool {
+    Self.time(mutant)?.earliest == Timestamp(5_000) && Self.time(mutant, applied: 6) == nil && Self.time(mutant, lease: .none) == nil
+  }
+
+  private static func deletesByEarlierClock(_ mutant: Mutant?) -> Bool {
+    Self.time(mutant, peer: 900) == .init(earliest: Timestamp(1_000), spread: .seconds(4))
+      && Self.time(mutant, peer: 8_900) == .init(earliest: Timestamp(5_000), spread: .seconds(4)) && Self.time(mutant, peer: 0) == nil
+  }
+}

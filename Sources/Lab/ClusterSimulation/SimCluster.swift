@@ -65,13 +65,16 @@ final class SimCluster: Sendable {
     self.remoteCheck = remoteCheck
     let floats: Bool = site == nil && options.conditions.kinds.contains(.floatingAddresses)
     let subnet: SimSubnet? = floats ? SimSubnet(usesCommand: seed % 2 == 0, board: board) : nil
+    let disturbances: Disturbances = Disturbances()
+    let changeCheck: ChangeCheck? = plan.hasChanges ? ChangeCheck(plan, board: board) : nil
     self.nodes = ids.map { id in
       let settings = NodeSettings(
         id: id, controllers: controllers, isBroker: plan.brokerCount == 0 || !controllers.contains(id), plan: plan,
-        mutant: options.mutantName, elector: options.elector, subnet: subnet)
+        mutant: options.mutantName, elector: options.elector, subnet: subnet, disturbances: disturbances, changeCheck: changeCheck)
       return SimNode(settings, seed: seed, world: world, board: board, ledger: ledger, quorumCheck, leaseCheck, remoteCheck)
     }
     let brokers = self.nodes.filter(\.settings.isBroker)
+    changeCheck?.watch(brokers)
     self.brokers = brokers
     self.quorumCheck = quorumCheck
     self.retentionCheck = RetentionCheck(plan, ledger: ledger, board: board)
@@ -151,6 +154,7 @@ final class SimCluster: Sendable {
   func end() {
     for node in self.nodes { node.kill() }
     self.world.end()
+    self.nodes.first?.settings.changeCheck?.watch([])
     for node in self.nodes { node.disk.erase() }
   }
 

@@ -60,6 +60,8 @@ public struct Simulation {
     self.cluster.queue?.start(in: self)
     if self.cluster.plan.clocks.contains(where: { $0.driftPartsPerMillion != 0 }) { self.board.count(.clockError) }
     if self.cluster.plan.topics.contains(where: \.isUnclean) { self.board.count(.uncleanTopic) }
+    let changes: ChangeOperator? = ChangeOperator(self.cluster)
+    changes?.start()
     self.advance(by: max(.zero, self.cluster.plan.calm - (self.world.now - .origin)))
 
     let mirror: MirrorWorkload? = MirrorWorkload(self.cluster, self.options)
@@ -67,6 +69,7 @@ public struct Simulation {
     mirror?.beginFaults()
     let injector = FaultInjector(cluster: self.cluster)
     injector.begin()
+    changes?.beginFaults()
     let tiering = TieringWorkload(simulation: self)
     tiering?.beginFaults()
     LeaderPolicyCheck(simulation: self).beginTrouble()
@@ -75,7 +78,9 @@ public struct Simulation {
     injector.makeAllWell()
     tiering?.endFaults()
     mirror?.endFaults()
+    changes?.endFaults(in: self)
     self.heal()
+    changes?.audit(in: self)
     tiering?.checkOutage()
     LeaderPolicyCheck(simulation: self).run()
     var addresses = NewAddressCheck(simulation: self)
@@ -105,6 +110,7 @@ public struct Simulation {
   private func look() {
     self.cluster.metadataCheck.look()
     self.cluster.queue?.look(at: self.cluster.metadataCheck.newest)
+    if let image = self.cluster.metadataCheck.newest { self.cluster.nodes.first?.settings.changeCheck?.look(at: image) }
     AdoptionCheck(cluster: self.cluster)?.look()
     TakeoverDrill(simulation: self)?.look()
     RackDrill(simulation: self)?.look()
@@ -119,8 +125,11 @@ public struct Simulation {
     LeaderPolicyCheck(simulation: self).checkInvariants(image)
     // The operator waits until all replicas can be asked for their logs.
     let isTroubleOver = self.world.now - .origin > self.cluster.plan.calm + self.cluster.plan.trouble
-    if isTroubleOver, self.board.coverage[.newDisk] > 0, self.idleNodes.isEmpty {
-      self.cluster.admin.electForOrphans(in: image) { self.cluster.node($0)?.path(ofDirectory: $1) == nil }
+    if isTroubleOver, self.board.coverage[.newDisk] > 0 || self.cluster.plan.hasChanges, self.idleNodes.isEmpty {
+      let coverage: Coverage = self.board.coverage
+      // An operator who lowers a minimum, turns the ELR off or unregisters a broker can leave any partition to one replica.
+      let isAnyExpected: Bool = self.cluster.plan.hasChanges && coverage[.newDisk] + coverage[.unregistrationAsked] > 0
+      self.cluster.admin.electForOrphans(in: image, isAnyExpected: isAnyExpected) { self.cluster.node($0)?.path(ofDirectory: $1) == nil }
     }
   }
 

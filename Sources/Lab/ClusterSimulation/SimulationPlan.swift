@@ -81,6 +81,8 @@ struct SimulationPlan: Sendable {
   var hasMirror: Bool = false
   var site: SitePlan?
   var hasSilentHost: Bool = false
+  /// See `ChangeOperator`.
+  var hasChanges: Bool = false
   var racks: RackPlan?
   var adoption: AdoptionPlan?
   var tiering: TieringPlan?
@@ -151,6 +153,12 @@ struct SimulationPlan: Sendable {
       return ClockError(
         wallOffset: .milliseconds(Int64.random(in: -20_000...20_000, using: &generator)),
         driftPartsPerMillion: Int64.random(in: -500...500, using: &generator))
+    }
+    if self.faults.kinds.contains(.drift) {
+      // Mostly the extremes, where a lease has no margin left.
+      for index in self.clocks.indices {
+        self.clocks[index].driftPartsPerMillion = max(-10_000, min(10_000, Int64.random(in: -30_000...30_000, using: &generator)))
+      }
     }
     let microseconds = Int64.random(in: 20...2_000, using: &generator)
     self.frameLatency = .microseconds(microseconds / 4)...(.microseconds(microseconds))
@@ -268,11 +276,12 @@ struct SimulationPlan: Sendable {
   /// Whether operators may raise `kraft.version`.
   var isRaised: Bool { self.faults.kinds.contains(.upgrade) }
 
-  var losesPower: Bool { !Set(self.faults.kinds).isDisjoint(with: [.power, .powerAtWrite, .blackout, .bitFlip]) }
+  var losesPower: Bool { self.hasChanges || !Set(self.faults.kinds).isDisjoint(with: [.power, .powerAtWrite, .blackout, .bitFlip]) }
 
   /// Whether partitions may leave nodes that do not run.
   var movesPartitions: Bool {
-    self.tiering != nil || self.racks != nil || !Set(self.faults.kinds).isDisjoint(with: [.reassign, .reassignKill, .topics])
+    self.tiering != nil || self.racks != nil || self.hasChanges
+      || !Set(self.faults.kinds).isDisjoint(with: [.reassign, .reassignKill, .topics])
   }
 
   /// One line for a report.

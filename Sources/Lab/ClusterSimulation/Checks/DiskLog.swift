@@ -15,6 +15,14 @@ struct DiskLog: Sendable {
     /// Of all of its bytes.
     var checksum: UInt32
     var byteCount: Int
+    /// The largest one; `none` if compaction has left no record, or if the batch was not read from a disk. The checksum covers it.
+    var timestamp: Timestamp = .none
+
+    static func == (a: Batch, b: Batch) -> Bool {
+      (a.baseOffset, a.nextOffset, a.epoch, a.checksum, a.byteCount) == (b.baseOffset, b.nextOffset, b.epoch, b.checksum, b.byteCount)
+    }
+
+    func hash(into hasher: inout Hasher) { hasher.combine(self.checksum) }
   }
 
   fileprivate(set) var batches: [Batch] = []
@@ -66,13 +74,16 @@ final class DiskLogReader: Sendable {
   /// - Parameters:
   ///   - durable: only what would be left if the power went now.
   ///   - lastSegmentOnly: enough to know where the log ends.
-  func read(_ partition: TopicPartition, durable: Bool, lastSegmentOnly: Bool = false) -> DiskLog {
+  ///   - allowsGaps: compaction may have removed the last records of a segment.
+  func read(_ partition: TopicPartition, durable: Bool, lastSegmentOnly: Bool = false, allowsGaps: Bool = false) -> DiskLog {
     // An interrupted move leaves a duplicate. `RecoveryCheck` notices if the broker opens the older one.
-    let logs = self.logDirectories.map { self.read("\($0)/\(partition)", durable: durable, lastSegmentOnly: lastSegmentOnly) }
+    let logs = self.logDirectories.map {
+      self.read("\($0)/\(partition)", durable: durable, lastSegmentOnly: lastSegmentOnly, allowsGaps: allowsGaps)
+    }
     return logs.max { ($0.endOffset, $0.startOffset) < ($1.endOffset, $1.startOffset) } ?? DiskLog()
   }
 
-  private func read(_ directory: String, durable: Bool, lastSegmentOnly: Bool) -> DiskLog {
+  private func read(_ directory: String, durable: Bool, lastSegmentOnly: Bool, allowsGaps: Bool) -> DiskLog {
     self.state.withLock { state in
       var log = DiskLog()
       var segments = self.segments(in: directory, &state)[...]
@@ -86,7 +97,7 @@ final class DiskLogReader: Sendable {
       }
       for file in segments {
         guard let look = self.disk.look(at: file.path, durable: durable) else { continue }
-        if file.offset > log.endOffset, !lastSegmentOnly { return log }
+        if file.offset > log.endOffset, !lastSegmentOnly, !allowsGaps { return log }
         log.endOffset = max(log.endOffset, file.offset)
         let place = Place(path: file.path, isDurable: durable)
         // Taken out and put back, so that what is known is not copied when more comes.
@@ -110,7 +121,7 @@ final class DiskLogReader: Sendable {
         if let last = segment.batches.last { log.endOffset = last.nextOffset }
         log.batches = log.batches.isEmpty ? segment.batches : log.batches + segment.batches
         state.segments[place] = segment
-        if !isWhole { return log }
+        if !isWhole, !allowsGaps { return log }
       }
       return log
     }
@@ -182,7 +193,7 @@ final class DiskLogReader: Sendable {
         segment.batches.append(
           DiskLog.Batch(
             baseOffset: header.baseOffset, nextOffset: header.nextOffset, epoch: header.partitionLeaderEpoch,
-            checksum: CRC32C.checksum(whole), byteCount: whole.count))
+            checksum: CRC32C.checksum(whole), byteCount: whole.count, timestamp: header.recordCount > 0 ? header.maxTimestamp : .none))
         segment.byteCount += header.totalByteCount
       }
     }

@@ -19,10 +19,11 @@ struct DiskWriteAhead {
 
   var isEmpty: Bool { self.entries.isEmpty }
 
-  /// How far the entries continue, without a gap, a log whose segments end at `offset`.
-  func endOffset(of partition: TopicPartition, from offset: Offset) -> Offset {
+  /// How far the entries continue, without a gap, a log whose segments end at `offset`. A compacted log has gaps.
+  func endOffset(of partition: TopicPartition, from offset: Offset, allowsGaps: Bool = false) -> Offset {
     self.entries.reduce(offset) { end, entry in
-      guard entry.partition == partition, let first: Int64 = entry.bytes.getInteger(at: 0), Offset(first) <= end else { return end }
+      guard entry.partition == partition, let first: Int64 = entry.bytes.getInteger(at: 0), allowsGaps || Offset(first) <= end
+      else { return end }
       return max(end, entry.endOffset)
     }
   }

@@ -59,6 +59,8 @@ final class Ledger: Sendable {
     /// When a broker left the ISR that the controller knew to live.
     var reliefs: [TopicPartition: [NodeID: Instant]] = [:]
     var inSync: [TopicPartition: InSync] = [:]
+    /// Until when connections to a live broker are refused.
+    var refusals: [NodeID: Instant] = [:]
     /// Since when a broker has known that another leads, and in which epoch.
     var followings: [TopicPartition: [NodeID: (epoch: LeaderEpoch, time: Instant)]] = [:]
   }
@@ -220,9 +222,16 @@ final class Ledger: Sendable {
     }
   }
 
+  /// The controller may take the broker for dead until then, and replace it without waiting for its lease.
+  func refusesConnections(_ node: NodeID, until end: Instant) {
+    self.state.withLock { $0.refusals[node] = max(end, $0.refusals[node] ?? end) }
+  }
+
   /// Whether the node may take itself for the leader because it has not heard yet that others go on without it.
   func mayBeUnaware(_ node: NodeID, of partition: TopicPartition, now: Instant) -> Bool {
-    self.state.withLock { state in state.reliefs[partition]?[node].map { now < $0 + Self.newsMax } ?? false }
+    self.state.withLock { state in
+      [state.reliefs[partition]?[node], state.refusals[node]].contains { $0.map { now < $0 + Self.newsMax } ?? false }
+    }
   }
 
   /// How long the news may take.

@@ -39,8 +39,15 @@ enum PartitionCheck {
   static func orphans(in image: MetadataImage, isGone: (NodeID, KafkaUUID) -> Bool = { _, _ in false }) -> [TopicPartition] {
     image.topicsByName.flatMap { topic in
       topic.partitions.enumerated().compactMap { index, partition -> TopicPartition? in
-        let heirs = partition.inSyncReplicas + partition.eligibleLeaderReplicas + partition.lastKnownEligibleLeaderReplicas
-        let isOrphan = heirs.allSatisfy { !partition.directory(of: $0).isReservedDirectory && isGone($0, partition.directory(of: $0)) }
+        func hasLostDisk(_ node: NodeID) -> Bool {
+          !partition.directory(of: node).isReservedDirectory && isGone(node, partition.directory(of: node))
+        }
+        let complete: [NodeID] = partition.inSyncReplicas + partition.eligibleLeaderReplicas
+        let former: [NodeID] = partition.lastKnownEligibleLeaderReplicas + partition.suspectReplicas
+        // A comparison waits for every replica that may have lost unsynced records.
+        let isOrphan: Bool =
+          complete.allSatisfy { hasLostDisk($0) || partition.suspectReplicas.contains($0) }
+          && (former.isEmpty || former.contains(where: hasLostDisk))
         return isOrphan ? TopicPartition(topic.name, PartitionID(Int32(index))) : nil
       }
     }

@@ -16,7 +16,7 @@ struct ReplicaCheck: Sendable {
     }
   }
 
-  /// Everybody in the committed ISR has all that is committed, whatever happens to everybody else: on disk, where the topic asks for that.
+  /// Everybody in the committed ISR and ELR has all that is committed: on disk, where the topic asks for that.
   func checkInSync(_ image: MetadataImage) {
     var writeAhead: [NodeID: DiskWriteAhead] = [:]
     for topic in self.cluster.plan.topics {
@@ -25,8 +25,10 @@ struct ReplicaCheck: Sendable {
         let name = TopicPartition(topic.name, PartitionID(Int32(index)))
         let end = self.cluster.ledger.committedEnd(of: name)
         var inSync = Ledger.InSync(epoch: partition.partitionEpoch, replicas: partition.inSyncReplicas)
-        if let known = self.cluster.ledger.inSync(of: name), known.epoch > inSync.epoch { inSync = known }
-        for replica in inSync.replicas {
+        // The controller does not elect a replica whose directory is absent.
+        var eligible: [NodeID] = partition.eligibleLeaderReplicas.filter { image.hasOnline(partition.directory(of: $0), $0) }
+        if let known = self.cluster.ledger.inSync(of: name), known.epoch > inSync.epoch { (inSync, eligible) = (known, []) }
+        for replica in inSync.replicas + eligible {
           // Whose disk was replaced is in sync until the controller hears of it.
           guard let node = self.cluster.node(replica), !node.isDiskNew else { continue }
           let log = node.logs.read(name, durable: topic.flushPolicy == "fsync", lastSegmentOnly: true)
@@ -37,7 +39,8 @@ struct ReplicaCheck: Sendable {
           if durableEnd < end {
             return self.cluster.board.violate(
               .inSync,
-              "node \(replica) is in the ISR of \(name) (\(inSync.replicas), epoch \(inSync.epoch)) with log end offset "
+              "node \(replica) is electable for \(name) (ISR \(inSync.replicas), ELR \(eligible), epoch \(inSync.epoch)) "
+                + "with log end offset "
                 + "\(durableEnd) on disk, below the high watermark \(end); file sizes in bytes: "
                 + node.logs.describe(name, durable: topic.flushPolicy == "fsync"))
           }

@@ -10,11 +10,14 @@ import VirtualWorld
 struct RetentionCheck: Sendable {
   private let topics: [SimulationPlan.Topic]
   private let clocks: [ClockError]
+  /// A clock that has jumped is capped by the latest of the others.
+  private let usesAnyClock: Bool
   private let ledger: Ledger
   private let board: Board
 
   init(_ plan: SimulationPlan, ledger: Ledger, board: Board) {
     (self.topics, self.clocks, self.ledger, self.board) = (plan.topics.filter(\.hasRetention), plan.clocks, ledger, board)
+    self.usesAnyClock = plan.hasChanges || plan.faults.kinds.contains(.clockJump)
   }
 
   /// Must run after each deletion, before a truncation or a power loss can shorten the log.
@@ -44,8 +47,8 @@ struct RetentionCheck: Sendable {
       self.board.count(.deletedBySize)
     } else {
       // The broker compares timestamps with its own wall clock. Both are rounded to milliseconds.
-      let clock = self.clocks[Int(node.rawValue) - 1]
-      let error = clock.wallOffset + (now - .origin) * clock.driftPartsPerMillion / 1_000_000 + .milliseconds(2)
+      let clocks: [ClockError] = self.usesAnyClock ? self.clocks : [self.clocks[Int(node.rawValue) - 1]]
+      let error: Duration = clocks.map { $0.error(at: now) }.reduce(clocks[0].error(at: now), max) + .milliseconds(2)
       let age = self.ledger.newestTimestamp(in: verified..<start, of: partition).map { (now - $0 + error).wholeMilliseconds }
       guard let limit = topic.retentionMilliseconds, age ?? limit >= limit else {
         let youngest = age.map { "; the newest deleted record was \($0) ms old" } ?? ""
@@ -66,12 +69,18 @@ struct RetentionCheck: Sendable {
   func overdue(in cluster: SimCluster) -> [String] {
     self.topics.flatMap { topic -> [String] in
       // A remote segment that overlaps local ones may not be counted.
+      // A follower also keeps its segment that holds the leader's log start offset.
       let slack = topic.segmentBytes * (topic.tiering == nil ? 1 : 2)
       let limit = topic.retentionMilliseconds == nil ? (topic.retentionBytes ?? 0) + slack : 0
       return topic.partitions.flatMap { name -> [String] in
         let replicas = cluster.metadataCheck.newest?.topic(name.topic)?[name.partition]?.assignedReplicas ?? []
-        return replicas.compactMap(cluster.node).filter { $0.batches(of: name).reduce(0) { $0 + $1.byteCount } > limit }
-          .map { "\(name) on node \($0.id)" }
+        let start: Offset = self.ledger.logStart(of: name)
+        return replicas.compactMap(cluster.node).filter { node in
+          let batches: [DiskLog.Batch] = node.batches(of: name)
+          let (all, deleted): (Int, Int) =
+            (batches.reduce(0) { $0 + $1.byteCount }, batches.filter { $0.nextOffset <= start }.reduce(0) { $0 + $1.byteCount })
+          return all - (limit > 0 ? min(deleted, topic.segmentBytes) : 0) > limit
+        }.map { "\(name) on node \($0.id)" }
       }
     }
   }

@@ -6,10 +6,11 @@ public enum ConditionRules {
 
   private static let exclusions: [Exclusion] = [
     ([.leaderPolicy], Self.delays, "it slows brokers down itself"),
-    ([.mistakes, .shareGroups, .tieredStorage, .mirror, .floatingAddresses, .racks], Self.delays, "its steps have fixed times"),
+    ([.mistakes, .shareGroups, .tieredStorage, .mirror, .floatingAddresses, .racks, .changes], Self.delays, "its steps have fixed times"),
     ([.silentHost], Self.delays + [.leaderPolicy], "its checker would see errors that the silent host did not cause"),
     ([.adopted], [.mistakes], "its checker expects each log directory in its place"),
-    ([.shareGroups, .tieredStorage, .mirror, .racks], [.adopted], "an adopted cluster does not offer it"),
+    ([.shareGroups, .tieredStorage, .mirror, .racks, .changes], [.adopted], "an adopted cluster does not offer it"),
+    ([.changes], [.mirror], "its topic may lose records, which stops a mirror"),
   ]
 
   /// Every two conditions that can be in one run.
@@ -33,6 +34,7 @@ public enum ConditionRules {
       if options.nodeCount + (options.roles == .separate ? 1 : 0) < count { return "\(kind.rawValue) requires \(count) brokers." }
     }
     if kinds.contains(.racks), options.nodeCount < 3 { return "racks requires 3 nodes." }
+    if kinds.contains(.changes), options.nodeCount < 3 { return "changes requires 3 nodes." }
     return Self.conflict(among: kinds)
   }
 

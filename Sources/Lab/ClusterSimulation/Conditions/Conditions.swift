@@ -36,6 +36,8 @@ public struct Conditions: Sendable, Hashable {
     case floatingAddresses = "floating-addresses"
     /// Three racks, with `min.insync.racks=2`, `leader.racks` and self-repair. After the faults, a rack is lost with its disks.
     case racks
+    /// Settings, assignments and features change during the faults, at the moments that matter.
+    case changes
   }
 
   /// All of these apply. The seed chooses their parameters, except for those set below.

@@ -23,6 +23,10 @@ extension SimulationPlan {
         self.topics[index].ignoresRacks = true
       }
     }
+    if options.conditions.kinds.contains(.changes) { self.addChanges() }
+    if self.hasChanges || self.faults.kinds.contains(.lateMetadata) {
+      self.upkeep.append(Keys.cluster.brokerMetadataLagMaxMs.line(500 << Int(seed % 5)))
+    }
     self.isSecured = options.conditions.kinds.contains(.security)
     self.hasTokens = options.conditions.kinds.contains(.tokens)
     self.hasTelemetry = options.conditions.kinds.contains(.telemetry)
@@ -64,7 +68,15 @@ extension SimulationPlan {
     if self.hasTokens { parts.append("delegation tokens") }
     if self.hasMirror { parts.append("a mirror") }
     if self.hasTelemetry { parts.append("client telemetry") }
+    if self.hasChanges { parts.append("changing settings") }
     return parts.map { "; " + $0 }.joined()
+  }
+
+  private mutating func addChanges() {
+    self.hasChanges = true
+    // The operator cuts the power. Only `ChangeCheck` knows what a topic without syncs may lose then.
+    for index in self.topics.indices { self.topics[index].flushPolicy = "fsync" }
+    self.upkeep = [Keys.log.retentionCheckIntervalMs.line(300), Keys.cluster.reassignmentTargetTimeoutMs.line(1_000)] + self.upkeep
   }
 
   /// Keeps one ordinary topic of three partitions. With more of them, the time of their syncs would hide that of a failover.

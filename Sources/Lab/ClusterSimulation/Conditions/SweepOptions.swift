@@ -43,12 +43,15 @@ public enum SweepOptions {
     }
     // Only then has a rack two brokers, and a repair somewhere to go.
     if options.conditions.kinds.contains(.racks), cluster >= 10 { options.roles = .separate }
+    // Only then does the quorum outlast the brokers that an operator stops.
+    if options.conditions.kinds.contains(.changes), cluster >= 8 { options.roles = .separate }
     return options
   }
 
   private static func percent(_ kind: Conditions.Kind) -> Int {
     switch kind {
     case .tieredStorage: 45
+    case .changes: 60
     case .logDirectories, .retention, .shareGroups, .floatingAddresses, .racks: 30
     case .security, .tokens, .telemetry, .mistakes, .mirror, .slowSync, .slowNetwork: 20
     case .adopted, .silentHost: 15

@@ -76,7 +76,12 @@ struct FaultInjector: Sendable {
     case .newDisk: self.replaceDisk(of: node, before: self.world.now + event.length)
     case .elect: self.cluster.admin.electPreferred()
     case .topics: self.cluster.admin.changeTopics(event.choice >> 16)
-    case .clock, .unclean, .slowOpening, .upkeep: break
+    case .lateMetadata: node.settings.disturbances.delayMetadata(of: node, for: event.length)
+    case .refuse: node.settings.disturbances.refuseConnections(to: node, for: event.length, in: self.cluster)
+    case .clockJump:
+      let hours: Int64 = Int64(1 + event.choice >> 16 % 6) * (event.choice >> 32 % 3 == 0 ? -1 : 1)
+      node.settings.disturbances.jumpClock(of: node, by: .seconds(hours * 3_600), for: event.length, in: self.cluster)
+    case .clock, .unclean, .slowOpening, .upkeep, .drift: break
     }
   }
 
@@ -171,6 +176,7 @@ struct FaultInjector: Sendable {
         self.world.net.setLatency(from: from, to: to, nil)
       }
     }
+    self.cluster.nodes.first?.settings.disturbances.end(in: self.cluster)
     for node in self.cluster.nodes {
       node.disk.makeWell()
       node.disk.keepPower()

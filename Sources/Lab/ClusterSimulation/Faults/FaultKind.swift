@@ -59,9 +59,17 @@ public enum FaultKind: String, Sendable, Hashable, CaseIterable {
   /// Controllers do within seconds what they do after minutes or days: balance leaders, give up the targets of moves, and delete the
   /// metadata log behind their snapshots.
   case upkeep
+  /// One node gets no metadata for a while, although its heartbeats and its other connections work.
+  case lateMetadata = "late-metadata"
+  /// A firewall resets a live node's connections, and refuses new ones to it.
+  case refuse
+  /// Clocks run up to 1% fast or slow, the most that a lease allows for.
+  case drift
+  /// The wall clock of one node is hours ahead or behind for a while.
+  case clockJump = "clock-jump"
 
   /// What may happen where nothing is named. Later kinds are not in it, so that these seeds, too, stay what they were.
-  public static let usual = Set(Self.allCases).subtracting([.slowOpening, .upkeep])
+  public static let usual = Set(Self.allCases).subtracting([.slowOpening, .upkeep, .lateMetadata, .refuse, .drift, .clockJump])
 
   /// What one name on the command line stands for: a kind, `all` or `none`.
   public static func named(_ name: String) -> [FaultKind]? { ["all": Self.allCases, "none": []][name] ?? Self(rawValue: name).map { [$0] } }

@@ -55,12 +55,13 @@ struct FaultPlan: Sendable {
       case .pause: 10...6_000
       case .fullDisk, .slowDisk, .slowWire: 200...8_000
       case .isolate, .cut: 50...10_000
-      case .blackout: 20...3_000
+      case .blackout, .refuse: 20...3_000
+      case .lateMetadata, .clockJump: 200...12_000
       case .bitFlip: 20...8_000
       case .reassignKill: 20...5_000
       // How long it is waited for such a moment.
       case .newDisk: 1_000...10_000
-      case .diskError, .reset, .clock, .reassign, .elect, .topics, .voters, .unclean, .upgrade, .rot, .slowOpening, .upkeep: 0...0
+      case .diskError, .reset, .clock, .reassign, .elect, .topics, .voters, .unclean, .upgrade, .rot, .slowOpening, .upkeep, .drift: 0...0
       }
     // Short ones are as likely as long ones.
     let upper = Int64.random(in: milliseconds, using: &generator)
@@ -70,5 +71,5 @@ struct FaultPlan: Sendable {
 
 extension FaultKind {
   /// Whether it comes again and again. The others are there all the time.
-  var happens: Bool { self != .clock && self != .unclean && self != .slowOpening && self != .upkeep }
+  var happens: Bool { self != .clock && self != .unclean && self != .slowOpening && self != .upkeep && self != .drift }
 }

@@ -72,6 +72,7 @@ struct NodeEvents: BrokerEvents {
     case .replica(let partition, .following(let leader, _, _)):
       self.node.ledger.follows(partition, in: leader.epoch, self.node.id, now: self.node.world.now)
     case .replica(_, .truncated): self.node.board.count(.truncation)
+    case .replica(_, .missedTombstones): self.node.board.count(.copiedAgain)
     case .replica(_, .leaseEnded): self.node.board.count(.leaseEnded)
     case .replica(_, .underMinInSync): self.node.board.count(.underMinInSync)
     case .replica(_, .underMinInSyncRacks): self.node.board.count(.underMinRacks)
@@ -89,7 +90,12 @@ struct NodeEvents: BrokerEvents {
       if let id = leader.node { self.node.quorumCheck.leads(id, in: leader.epoch.rawValue) }
     case .brokerFenced(let id, let epoch, cause: .sessionEnded), .brokerFenced(let id, let epoch, cause: .processDead):
       self.node.board.count(.fenced)
+      // A refusal passes for a death. `SimConsumer` and `Audit` check that such a leader stops within its lease.
+      if case .brokerFenced(_, _, cause: .processDead) = event, self.node.settings.disturbances.wasRefused(id, at: self.node.world.now) {
+        return self.node.board.count(.fencedAlive)
+      }
       self.node.leaseCheck.fenced(id, epoch, by: self.node.id)
+    case .brokerFenced(_, _, cause: .lateMetadata): self.node.board.count(.fencedForLateMetadata)
     case .brokerDemoted: self.node.board.count(.demoted)
     case .handingOver: self.node.board.count(.controllerHandover)
     case .snapshotLoaded: self.node.board.count(.snapshotLoaded)
@@ -97,6 +103,8 @@ struct NodeEvents: BrokerEvents {
       self.node.ledger.isInSync(partition, in: change.after.partitionEpoch, change.after.inSyncReplicas)
       guard let before = change.before else { return }
       self.node.settings.plan.racks?.check(change, of: partition, on: self.node)
+      PartitionChangeCheck(change, of: partition, on: self.node)?.run()
+      self.node.settings.changeCheck?.record(change, of: partition, on: self.node)
       if !Set(before.inSyncReplicas).isSubset(of: change.after.inSyncReplicas) { self.node.board.count(.inSyncShrank) }
       if !Set(change.after.inSyncReplicas).isSubset(of: before.inSyncReplicas) { self.node.board.count(.inSyncGrew) }
       if Self.relievesTheLiving(change.reason) {

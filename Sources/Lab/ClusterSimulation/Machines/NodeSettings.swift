@@ -17,6 +17,10 @@ struct NodeSettings: Sendable {
   var elector: Contender?
   /// Nil without the `floating-addresses` condition.
   var subnet: SimSubnet?
+  /// Shared by the nodes of a cluster.
+  var disturbances: Disturbances = Disturbances()
+  /// Nil without the `changes` condition.
+  var changeCheck: ChangeCheck?
   /// Of a second machine with the node's ID.
   var otherHost: String?
   /// Lines at the end of the file, which take precedence.

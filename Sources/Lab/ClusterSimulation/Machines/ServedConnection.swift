@@ -1,9 +1,11 @@
 import Base
 import Broker
 import Environment
+import Model
 import NIOCore
 import Synchronization
 import VirtualWorld
+import Wire
 
 /// One accepted connection of a node: its requests go to the broker in order, and their answers leave in the same order.
 ///
@@ -19,6 +21,9 @@ final class ServedConnection: ResponseSink, Sendable {
     var closesBefore: UInt64?
     var isSending = false
     var isClosed = false
+    var isIdentified: Bool = false
+    /// The node that replicates the metadata log over this connection.
+    var metadataReader: NodeID?
   }
 
   let client: ClientContext
@@ -28,9 +33,12 @@ final class ServedConnection: ResponseSink, Sendable {
   /// Of ten thousand answers with parts of files, how many find the socket full.
   private let stallShare: UInt64
   private let isSecured: Bool
+  private let disturbances: Disturbances
   private let state = Mutex(State())
 
-  init(_ client: ClientContext, _ broker: Broker, _ link: WorldLink, _ environment: WorldNode, plan: SimulationPlan) {
+  init(_ client: ClientContext, _ broker: Broker, _ link: WorldLink, _ environment: WorldNode, settings: NodeSettings) {
+    let plan: SimulationPlan = settings.plan
+    self.disturbances = settings.disturbances
     self.client = client
     self.broker = broker
     self.link = link
@@ -46,6 +54,7 @@ final class ServedConnection: ResponseSink, Sendable {
     case .received(let frame):
       let slot: UInt64? = self.state.withLock { state in
         if state.isClosed || state.closesBefore != nil { return nil }
+        if !exchange(&state.isIdentified, with: true), self.client.role == .controller { state.metadataReader = Self.raftNode(of: frame) }
         state.answers.append(nil)
         let slot = state.firstUnsent + UInt64(state.answers.count) - 1
         state.slotBeingServed = slot
@@ -64,6 +73,12 @@ final class ServedConnection: ResponseSink, Sendable {
       }
       if wasOpen { self.broker.disconnected(self.client) }
     }
+  }
+
+  private static func raftNode(of frame: ByteBuffer) -> NodeID? {
+    var reader: WireReader = WireReader(frame)
+    guard let id = (try? RequestHeader(from: &reader))?.clientId, id.hasPrefix("node-") else { return nil }
+    return Int32(id.dropFirst("node-".count)).map { NodeID($0) }
   }
 
   // MARK: - ResponseSink
@@ -96,6 +111,12 @@ final class ServedConnection: ResponseSink, Sendable {
 
   /// Sends what is due, until there is nothing more or the socket is full.
   private func send() {
+    if let reader = self.state.withLock({ $0.isClosed ? nil : $0.metadataReader }),
+      self.disturbances.holdsMetadata(of: reader, at: self.environment.worldTime)
+    {
+      _ = self.environment.schedule(after: .milliseconds(50)) { self.send() }
+      return
+    }
     while true {
       let next: OutgoingFrame?? = self.state.withLock { state in
         guard !state.isClosed, let first = state.answers.first, let answer = first else {

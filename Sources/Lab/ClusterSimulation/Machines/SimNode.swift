@@ -149,6 +149,7 @@ final class SimNode: Sendable {
       self.machine, host: self.host, disk: self.disk, clock: self.clock, latency: latency,
       syncDelay: self.settings.plan.delays.sync(of: self.id), bucket: self.remoteCheck?.bucket ?? self.settings.plan.site?.bucket,
       in: self.world)
+    environment.setWallJump(self.settings.disturbances.jump(of: self.id))
     environment.setOpeningLatency(self.settings.plan.openingLatency)
     #if APUS_MUTANTS
       environment.mutant = self.settings.mutant
@@ -225,7 +226,7 @@ final class SimNode: Sendable {
       return state.nextConnection
     }
     let client = ClientContext(connectionID: number, listener: listener, host: "client", port: Int(number % 60_000), role: role)
-    return ServedConnection(client, broker, link, environment, plan: self.settings.plan)
+    return ServedConnection(client, broker, link, environment, settings: self.settings)
   }
 
   private func startFailed(_ error: BrokerStartError, _ number: Int) {

@@ -9,6 +9,7 @@
     var load: ClientLoad
     var conditions: Conditions
     var hasSeparateRoles: Bool
+    var seedStep: Int = 1
     /// Found by one of its first seeds, so that every run of the tests can look for it.
     public var isQuick: Bool
 
@@ -35,7 +36,7 @@
       guard let options = self.options else { return nil }
       var unmutated: SimulationOptions = options
       unmutated.mutant = nil
-      for seed in self.seeds {
+      for seed in stride(from: self.seeds.lowerBound, to: self.seeds.upperBound, by: self.seedStep) {
         willRun(seed)
         let report = Simulation.run(seed: seed, options: options)
         if !report.isGood, Simulation.run(seed: seed, options: unmutated).isGood { return report }
@@ -45,6 +46,15 @@
 
     private static func racks(_ mutant: String, faults: Set<FaultKind> = [], with others: Set<Conditions.Kind> = []) -> MutantCase {
       MutantCase(mutant, 0..<20, seconds: 26, faults: faults, conditions: Conditions(others.union([.racks])), separateRoles: true)
+    }
+
+    /// Seed `scene` begins with that entry of `ChangeScene.all`, and so does every `ChangeScene.drawCount`th seed after it.
+    private static func changes(_ mutant: String, scene: UInt64) -> MutantCase {
+      var bug: MutantCase = MutantCase(
+        mutant, scene..<12 * UInt64(ChangeScene.drawCount), seconds: 26, faults: [], load: .varied, conditions: Conditions([.changes]),
+        separateRoles: true)
+      bug.seedStep = ChangeScene.drawCount
+      return bug
     }
 
     /// What most of them are run with: everything that there was when their seeds were chosen, but bits that flip.
@@ -180,6 +190,21 @@
       MutantCase("leavesWriteAheadUnsynced", 1..<5, faults: [.power], quick: true),
       MutantCase("reusesWriteAheadEarly", 1..<5, faults: [.power], quick: true),
       MutantCase("skipsWriteAheadReplay", 1..<5, faults: [.power], quick: true),
+      // Changes during a failure.
+      Self.changes("expandsUnderOldMinimum", scene: 0),
+      Self.changes("countsUnsyncedFollowers", scene: 2),
+      Self.changes("ignoresUnsyncedTopics", scene: 5),
+      Self.changes("electsWithoutComparing", scene: 6),
+      Self.changes("finishesOutdatedCompaction", scene: 10),
+      Self.changes("followerAppliesRetention", scene: 11),
+      Self.changes("deletesByStaleConfig", scene: 12),
+      Self.changes("deletesByOwnClock", scene: 13),
+      Self.changes("resumesAfterMissedTombstones", scene: 14),
+      Self.changes("deletesWithoutElectable", scene: 15),
+      Self.changes("reportsUnstoredLogStart", scene: 16),
+      Self.changes("revertDropsCopies", scene: 17),
+      Self.changes("electsUnfinishedCopy", scene: 18),
+      Self.changes("recreatesUnseenTopic", scene: 19),
       // The coordinators'.
       MutantCase("answersCoordinatedEarly", 20..<24, load: .groups),
       MutantCase("startsCoordinatorsEmpty", 20..<24, load: .groups, quick: true),

@@ -30,6 +30,9 @@ public struct Coverage: Sendable, Hashable {
     case newAddress, timedRestart, unreachableVoterNeeded, unreachableLeaderMove
     case addressTakeover, lostHeir
     case rackLost, underMinRacks, leaderByRack, replicaRebuilt, rackSpreadRepaired
+    case lateMetadata, refusal, clockJump, fencedAlive, fencedForLateMetadata
+    case settingChanged, changeAcknowledged, unregistrationAsked, topicRecreated, eligibleSwitched, deletionAcknowledged
+    case suspectsCompared, unsyncedLost, copiedAgain
     // Operators' mistakes, and what came of them.
     case absentVolume, swappedDirectories, oldCopy, clonedDisk, reusedId, movedPartition, refusedStart, heldReplica, oldCopyFound
 

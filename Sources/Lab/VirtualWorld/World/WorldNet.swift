@@ -18,6 +18,8 @@ public final class WorldNet: Sendable {
     var cut: Set<Direction> = []
     /// By machine: until when connections to it do not open, and from which machines they do.
     var unreachable: [Int: (until: Instant, exempt: [Int])] = [:]
+    /// By machine: until when other machines' connections to it are refused.
+    var refusing: [Int: Instant] = [:]
     var listeners: [NodeAddress: Listener] = [:]
     var hosts: [String: Int] = [:]
     /// In the order of their making.
@@ -62,6 +64,9 @@ public final class WorldNet: Sendable {
     self.state.withLock { $0.unreachable[machine] = (end, exempt + [machine]) }
   }
 
+  /// Attempts to connect to the machine are refused although it listens, as by a firewall. Open connections work.
+  public func refuseConnections(to machine: Int, until end: Instant) { self.state.withLock { $0.refusing[machine] = end } }
+
   /// Ends every connection between the two machines, as a firewall that forgets does; both sides hear of it.
   public func reset(_ a: Int, _ b: Int, in world: World) {
     for connection in self.connections where connection.joins(a, b) { connection.reset(in: world) }
@@ -84,6 +89,10 @@ public final class WorldNet: Sendable {
 
   func canConnect(_ direction: Direction, at now: Instant) -> Bool {
     self.state.withLock { $0.unreachable[direction.to].map { now >= $0.until || $0.exempt.contains(direction.from) } ?? true }
+  }
+
+  func refuses(_ direction: Direction, at now: Instant) -> Bool {
+    direction.from != direction.to && self.state.withLock { $0.refusing[direction.to].map { now < $0 } ?? false }
   }
 
   func latency(_ direction: Direction) -> Int64 {

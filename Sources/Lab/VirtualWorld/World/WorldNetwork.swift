@@ -41,7 +41,7 @@ public struct WorldNetwork: NetworkPort {
         connection.end(.client, .unreachable(reason: "no answer in time"), after: Self.connectTimeout, in: world)
         return
       }
-      guard let listener = net.listener(at: address) else {
+      guard let listener = net.listener(at: address), !net.refuses(there, at: world.now) else {
         connection.end(.client, .refused, after: net.latency(there), in: world)
         return
       }

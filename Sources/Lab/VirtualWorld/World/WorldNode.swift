@@ -12,6 +12,9 @@ public struct ClockError: Hashable, Sendable {
   public init(wallOffset: Duration = .zero, driftPartsPerMillion: Int64 = 0) {
     (self.wallOffset, self.driftPartsPerMillion) = (wallOffset, driftPartsPerMillion)
   }
+
+  /// How far the wall clock is ahead at this true time.
+  public func error(at now: Instant) -> Duration { self.wallOffset + (now - .origin) * self.driftPartsPerMillion / 1_000_000 }
 }
 
 /// How long blocking work takes before it is done, drawn anew each time.
@@ -49,6 +52,7 @@ public final class WorldNode: Environment {
     var slowLanes: [WorkLane: SlowSyncLane] = [:]
   }
   private let state: Mutex<State>
+  private let wallJumpMilliseconds: Atomic<Int64> = Atomic(0)
   #if APUS_MUTANTS
     private let chosenMutant = Mutex(String?.none)
     public var mutant: String? {
@@ -85,6 +89,9 @@ public final class WorldNode: Environment {
   /// Sets how long it takes to open, create or delete logs and to decode a snapshot; nil: as long as all work.
   public func setOpeningLatency(_ latency: WorkLatency?) { self.state.withLock { $0.openingLatency = latency } }
 
+  /// From now on, the wall clock is wrong by this much more than its `ClockError` says.
+  public func setWallJump(_ jump: Duration) { self.wallJumpMilliseconds.store(jump.wholeMilliseconds, ordering: .relaxed) }
+
   /// Whether this life goes on.
   public var isAlive: Bool { self.world.isCurrent(self.owner) }
 
@@ -100,7 +107,8 @@ public final class WorldNode: Environment {
   }
 
   public func wallClock() -> Timestamp {
-    Timestamp(self.bootTime.rawValue + (self.now().nanoseconds + self.clock.wallOffset.wholeNanoseconds) / 1_000_000)
+    let origin: Int64 = self.bootTime.rawValue + self.wallJumpMilliseconds.load(ordering: .relaxed)
+    return Timestamp(origin + (self.now().nanoseconds + self.clock.wallOffset.wholeNanoseconds) / 1_000_000)
   }
 
   /// What the drift adds to a span of true time.

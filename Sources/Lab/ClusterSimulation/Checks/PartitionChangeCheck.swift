@@ -1,0 +1,53 @@
+import Broker
+import ConfigCore
+import Controller
+import Metadata
+import Model
+
+/// No change of a partition makes things worse: a cancellation or substitution keeps its copies, and nobody but an operator elects an
+/// unfinished one.
+struct PartitionChangeCheck {
+  private let change: PartitionTransition
+  private let before: PartitionImage
+  private let name: TopicPartition
+  private let node: SimNode
+  private let image: MetadataImage
+
+  init?(_ change: PartitionTransition, of name: TopicPartition, on node: SimNode) {
+    guard let before = change.before, let image = node.life?.broker?.controller.image else { return nil }
+    self.change = change
+    self.before = before
+    self.name = name
+    self.node = node
+    self.image = image
+  }
+
+  func run() {
+    let holders: [NodeID] = self.before.inSyncReplicas + self.before.eligibleLeaderReplicas
+    let kept: Int = holders.count(where: self.change.after.isReplica)
+    let allowsUnclean: Bool = self.config(Keys.topic.uncleanLeaderElectionEnable.name) == "true"
+    switch self.change.reason {
+    case .reassignmentReplanned, .repairAbandoned:
+      if kept < holders.count, self.change.after.inSyncReplicas.count < holders.count { self.fail("left \(kept) of the copies \(holders)") }
+    case .reassignmentCancelled where !allowsUnclean:
+      let minimum: Int = self.config(Keys.topic.minInSyncReplicas.name).flatMap { Int($0) } ?? 1
+      if kept < min(minimum, holders.count, self.change.after.assignedReplicas.count) {
+        self.fail("left \(kept) of the copies \(holders), with min.insync.replicas=\(minimum)")
+      }
+    // The simulated operators ask for an unclean election only where the topic allows none.
+    case .uncleanElection where allowsUnclean:
+      let (leader, former): (NodeID, [NodeID]) =
+        (self.change.after.leader, holders + self.before.suspectReplicas + self.before.lastKnownEligibleLeaderReplicas)
+      if self.before.addingReplicas.contains(leader), !former.contains(leader), self.before.addingReplicas != self.before.assignedReplicas {
+        self.fail("elected the unfinished copy on broker \(leader)")
+      }
+    default: break
+    }
+  }
+
+  private func config(_ key: String) -> String? {
+    self.image.configs(of: .topic(self.name.topic))[key] ?? self.image.configs(of: .defaultBroker)[key]
+  }
+
+  private func fail(_ text: String) { self.node.board.violate(.durability, "\(self.change.reason) of \(self.name) \(text)") }
+}

@@ -1,0 +1,170 @@
+"""No replica deletes records by a stale config or a wrong clock, and deleted records do not return."""
+
+import pytest
+
+import single_requests as requests
+from changing_cluster import HOUR_MS, NEW, OLD, SMALL_SEGMENTS, happens_within
+from Harness.slow_sync import SlowDisk
+from single_requests import TOPIC, Transaction
+
+# Compaction would keep only the last.
+VERSIONS = [f"key:{number}" for number in range(100)]
+# The config that protects the records for a time, and the topic's other configs.
+POLICIES = {"retention.ms": {}, "min.compaction.lag.ms": {"cleanup.policy": "compact"}}
+LEADER, FOLLOWER = 1, 2
+
+
+def protected_for_two_hours(brokers, key):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2, 3], {key: 2 * HOUR_MS, **POLICIES[key], **SMALL_SEGMENTS}, records=VERSIONS)
+    cluster.close_segment()
+    return cluster
+
+
+def give_time_to_delete(cluster, number):
+    first = cluster.segments(number)[0]
+
+    def has_deleted():
+        try:
+            return first.stat().st_size < 1_000
+        except FileNotFoundError:
+            return True
+
+    happens_within(2, has_deleted)
+
+
+def set_all_clocks(cluster, hours_ahead):
+    for node in (cluster.voter, *cluster.nodes.values()):
+        cluster.set_clock(node, hours_ahead)
+
+
+def expect_deletion_only_when_due(cluster, key):
+    """Reads from the first leader and from its successor. Then the time is really up."""
+    cluster.expect_records(VERSIONS)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.stop(LEADER)
+    cluster.restart(LEADER)
+    assert cluster.leader_id() == FOLLOWER
+    cluster.expect_records(VERSIONS)
+    cluster.wait_for_isr(1, 2, 3)
+    set_all_clocks(cluster, 100)
+    cluster.expect_records([] if key == "retention.ms" else VERSIONS[-1:])
+
+
+@pytest.mark.long_except("follower-retention.ms")
+@pytest.mark.parametrize("key", POLICIES)
+@pytest.mark.parametrize("late", [FOLLOWER, LEADER], ids=["follower", "leader"])
+def test_a_time_limit_is_raised_while_a_replica_has_late_metadata(brokers, late, key):
+    cluster = protected_for_two_hours(brokers, key)
+    cluster.delay_metadata(late)
+    cluster.alter(key, 50 * HOUR_MS)
+    set_all_clocks(cluster, 5)
+    give_time_to_delete(cluster, late)
+    cluster.deliver_metadata()
+    expect_deletion_only_when_due(cluster, key)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("key", POLICIES)
+@pytest.mark.parametrize("wrong", [FOLLOWER, LEADER], ids=["follower", "leader"])
+def test_the_clock_of_one_replica_jumps_ahead(brokers, wrong, key):
+    cluster = protected_for_two_hours(brokers, key)
+    cluster.set_clock(cluster.nodes[wrong], 5)
+    give_time_to_delete(cluster, wrong)
+    cluster.set_clock(cluster.nodes[wrong], 0)
+    expect_deletion_only_when_due(cluster, key)
+
+
+@pytest.mark.long_except("cleanup.policy-delete")
+@pytest.mark.parametrize(("key", "value"), [("cleanup.policy", "delete"), ("min.compaction.lag.ms", HOUR_MS)])
+def test_a_compaction_round_stops_when_its_settings_change(brokers, key, value):
+    # The cleaner reads 4 MiB between two pauses, and each segment twice. So it pauses while it rewrites this segment of 2.4 MB.
+    records = [f"{min(number, 160)}:{number:010000}" for number in range(240)]
+    cluster = brokers(1)
+    cluster.configure("log.cleaner.io.max.bytes.per.second=1")
+    cluster.create_topic([1], {"segment.bytes": 2_450_000}, records=[])
+    for first in range(0, len(records), 40):
+        cluster.write(records[first:first + 40])
+    cluster.write(["filler:" + "x" * 100_000])
+    directory = cluster.segments(1)[0].parent
+
+    cluster.alter("cleanup.policy", "compact")
+    cluster.wait_for(lambda: any(directory.glob("*.cleaned")), "the round begins to write")
+    cluster.alter(key, value)
+    assert cluster.records() == records
+    cluster.configure("log.cleaner.io.max.bytes.per.second=1000000000")
+    cluster.wait_for(lambda: not any(each.suffix in {".cleaned", ".swap"} for each in directory.iterdir()), "the round ends")
+    cluster.expect_records(records)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("absence", ["reassigned", "restored"])
+def test_a_replica_that_missed_a_tombstone_and_a_marker_copies_the_log_again(brokers, absence):
+    cluster = brokers(3)
+    configs = {"cleanup.policy": "compact", "delete.retention.ms": 100, **SMALL_SEGMENTS}
+    cluster.create_topic([1, 2, 3], configs, records=[*OLD, "deleted:value"])
+    transaction = Transaction(cluster)
+    transaction.write(["aborted:value"])
+    if absence == "restored":
+        restore = cluster.copy_disk(3)
+    else:
+        cluster.stop(3)
+        cluster.reassign(1, 2)
+    cluster.write(["deleted"])
+    transaction.end(commit=False)
+    # Compaction keeps a producer's last transaction, so another follows.
+    transaction = Transaction(cluster)
+    transaction.write(NEW)
+    transaction.end(commit=True)
+
+    def are_removed():
+        cluster.close_segment()
+        stored = requests.stored_records(cluster.nodes[1])
+        return not any(record.abort if batch.is_control_batch else record.key == b"deleted" for batch, record in stored)
+
+    cluster.wait_for(are_removed, "the leader removes the tombstone and the abort marker")
+    if absence == "restored":
+        cluster.stop(3)
+        restore()
+    else:
+        cluster.reassign(1, 2, 3)
+    cluster.restart(3)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.stop(2, 1)
+    cluster.expect_records(OLD + NEW, "--read-committed")
+
+
+@pytest.mark.long
+def test_deleted_records_do_not_return_with_an_eligible_replica(brokers):
+    cluster = brokers(4)
+    cluster.create_topic([1, 2, 3], {"min.insync.replicas": 2})
+    cluster.stop(3, 2)
+    if code := requests.delete_records(cluster.nodes[1], before=50, timeout_ms=1_000):
+        assert code == "REQUEST_TIMED_OUT"
+        cluster.restart(2)
+        assert requests.delete_records(cluster.nodes[1], before=50) is None
+    cluster.kill(1)
+    cluster.restart(*(number for number in (2, 3) if not cluster.nodes[number].is_running))
+    cluster.expect_records(OLD[50:])
+
+
+@pytest.mark.long
+def test_deleted_records_do_not_return_after_all_replicas_are_killed(brokers, tmp_path):
+    disk = SlowDisk(tmp_path)
+    cluster = brokers(4)
+    cluster.stop(2, 3)
+    for number in (2, 3):
+        cluster.nodes[number].wrapper = disk.wrapper
+    cluster.restart(2, 3)
+    cluster.create_topic([1, 2, 3], {"min.insync.replicas": 3})
+    disk.set_delay(500)
+    cluster.apus("topic", "delete-records", TOPIC, "--before-offset", 50)
+    for number in (2, 3):
+        cluster.nodes[number].kill()
+    cluster.kill(1, 2, 3)
+    disk.set_delay(0)
+
+    cluster.restart(2, 3)
+    cluster.wait_for_leader()
+    cluster.restart(1)
+    cluster.expect_records(OLD[50:])

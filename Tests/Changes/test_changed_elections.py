@@ -1,0 +1,135 @@
+"""No election loses an acknowledged record, although a setting or a registration changes during the failure."""
+
+import pytest
+
+import single_requests as requests
+from changing_cluster import NEW, OLD, happens_within
+from single_requests import TOPIC
+
+
+def create_topic_without_syncs(cluster):
+    """The old records are on disk, and later ones stay in the page cache."""
+    cluster.create_topic([1, 2, 3], {"flush.policy": "os", "flush.messages": len(OLD), "min.insync.replicas": 2})
+    cluster.wait_for(lambda: not any(cluster.unsynced_segments(number) for number in (1, 2, 3)), "the old records are synced")
+
+
+def test_the_minimum_is_raised_while_the_leader_has_late_metadata(brokers):
+    cluster = brokers(4)
+    cluster.create_topic([1, 2, 3], {"min.insync.replicas": 2}, records=[])
+    cluster.stop(3)
+    cluster.write(OLD)
+    cluster.stop(2)
+    # The leader must know that broker 3 is back, and 3 must not catch up yet.
+    cluster.pause(1)
+    cluster.restart(3)
+    cluster.pause(3)
+    cluster.resume(1)
+    cluster.wait_for_all(lambda node: 3 in requests.unfenced_brokers(node), "the leader knows broker 3")
+    cluster.delay_metadata(1)
+    cluster.alter("min.insync.replicas", 3)
+    cluster.resume(3)
+    happens_within(3, lambda: 3 in cluster.partition().isr_nodes)
+    # The leader learns of the larger ISR a moment after the controller.
+    is_acknowledged = happens_within(1, lambda: cluster.offer(NEW))
+    cluster.kill(1, 3)
+    cluster.deliver_metadata()
+
+    cluster.restart(2)
+    leader = cluster.elected_leader()
+    cluster.restart(1, 3)
+    if is_acknowledged:
+        cluster.expect_records(OLD + NEW)
+        assert leader is None
+    else:
+        cluster.expect_records(OLD, ignored=NEW)
+
+
+@pytest.mark.long
+def test_the_flush_policy_becomes_fsync_after_a_power_loss(brokers):
+    cluster = brokers(4)
+    create_topic_without_syncs(cluster)
+    cluster.stop(3)
+    cluster.write(NEW)
+    cluster.lose_power(2)
+    cluster.alter("flush.policy", "fsync")
+    cluster.stop(1)
+
+    cluster.restart(2, 3)
+    leader = cluster.elected_leader()
+    cluster.restart(1)
+    cluster.expect_records(OLD + NEW)
+    assert leader is None
+
+
+@pytest.mark.long
+def test_the_flush_policy_becomes_fsync_while_a_follower_has_late_metadata(brokers):
+    cluster = brokers(4)
+    create_topic_without_syncs(cluster)
+    cluster.stop(3)
+    cluster.delay_metadata(2)
+    cluster.alter("flush.policy", "fsync")
+    acknowledged = cluster.offer(NEW)
+    cluster.lose_power(2)
+    cluster.kill(1)
+    cluster.deliver_metadata()
+
+    cluster.restart(2, 3)
+    cluster.elected_leader()
+    cluster.restart(1)
+    cluster.expect_records(OLD + acknowledged, ignored=() if acknowledged else NEW)
+
+
+@pytest.mark.long_except("leader last")
+@pytest.mark.parametrize(("first", "last"), [([2, 3], [1]), ([1], [2, 3])], ids=["leader last", "leader first"])
+def test_the_most_complete_log_leads_after_unclean_stops(brokers, first, last):
+    cluster = brokers(4)
+    create_topic_without_syncs(cluster)
+    cluster.write(NEW)
+    cluster.kill(3, 2)
+    cluster.lose_power(1)
+
+    cluster.restart(*first)
+    leader = cluster.elected_leader()
+    cluster.restart(*last)
+    cluster.expect_records(OLD + NEW)
+    assert leader is None
+    cluster.wait_healthy()
+
+
+@pytest.mark.long
+def test_writes_resume_without_the_elr_after_the_only_in_sync_replica_lost_power(brokers):
+    cluster = brokers(4)
+    cluster.apus("cluster", "features", "--downgrade", "eligible.leader.replicas.version=0")
+    create_topic_without_syncs(cluster)
+    cluster.write(NEW)
+    # The followers learn from this write that the new records are committed.
+    cluster.write(["last:value"])
+    cluster.stop(3, 2)
+    cluster.lose_power(1)
+
+    cluster.restart(2, 3)
+    cluster.restart(1)
+    cluster.write(["later:value"])
+    cluster.expect_records([*OLD, *NEW, "last:value", "later:value"])
+    cluster.wait_healthy()
+
+
+@pytest.mark.long
+def test_an_unregistered_broker_does_not_lead_from_an_old_copy_of_its_disk(brokers):
+    cluster = brokers(4)
+    cluster.create_topic([1, 2, 3])
+    restore = cluster.copy_disk(1)
+    cluster.write(NEW)
+    cluster.stop(3, 2)
+    cluster.kill(1)
+    cluster.apus("cluster", "unregister", 1)
+    restore()
+
+    cluster.restart(1)
+    assert cluster.elected_leader() is None, f"it leads with {len(cluster.records())} of {len(OLD + NEW)} records"
+    cluster.restart(2, 3)
+    assert cluster.elected_leader() is None
+    assert cluster.status()["health"] != "healthy"
+    cluster.apus("cluster", "elect", "--unclean", "--topic", TOPIC)
+    cluster.expect_records(OLD + NEW)
+    cluster.wait_healthy()

@@ -1,0 +1,68 @@
+"""A broker with late metadata does not mistake a new topic for a deleted one, and is fenced if it stays late."""
+
+import re
+
+import pytest
+
+import single_requests as requests
+from changing_cluster import NEW, OLD
+from single_requests import GROUP, Transaction
+
+pytestmark = pytest.mark.long
+
+
+def recreate_topic(cluster, late):
+    """Deletes the topic of the late broker, and creates it on another. That succeeds at once, or waits for the late broker."""
+    other = min(set(cluster.nodes) - {late})
+    cluster.delay_metadata(late)
+    assert requests.delete_topic(cluster.informed) is None
+    code, message = requests.create_topic(cluster.informed, [other], timeout_ms=1_000)
+    if code:
+        assert code == "REQUEST_TIMED_OUT" and re.search(rf"[Bb]rokers? {late}\b", message), (code, message)
+        cluster.deliver_metadata()
+        assert requests.create_topic(cluster.informed, [other])[0] is None
+    cluster.wait_for_isr(other)
+
+
+def test_a_transaction_commits_in_a_recreated_topic(brokers):
+    cluster = brokers(3)
+    transaction = Transaction(cluster)
+    cluster.create_topic([transaction.coordinator()])
+    recreate_topic(cluster, late=transaction.coordinator())
+    transaction.write(NEW)
+    transaction.end(commit=True)
+    # The next producer gets its epoch only after the markers are written.
+    Transaction(cluster)
+    cluster.deliver_metadata()
+    cluster.expect_records(NEW, "--read-committed")
+
+
+def test_an_offset_commit_for_a_recreated_topic_is_kept(brokers):
+    cluster = brokers(3)
+    late = cluster.coordinator("billing", GROUP)
+    coordinator = cluster.nodes[late]
+    cluster.create_topic([late])
+    cluster.wait_for(lambda: requests.commit_offset(coordinator, "billing", 70) is None, "a commit for the first topic")
+    recreate_topic(cluster, late)
+    cluster.write(NEW)
+    assert requests.commit_offset(coordinator, "billing", 3) is None
+    cluster.deliver_metadata()
+    assert requests.committed_offset(coordinator, "billing") == 3
+
+
+def test_a_broker_whose_metadata_stays_late_is_fenced_until_it_catches_up(brokers):
+    cluster = brokers(3, metadata_lag_max_ms=2_000)
+    cluster.create_topic([1, 2, 3], {"min.insync.replicas": 2})
+    cluster.delay_metadata(1)
+    cluster.alter("retention.ms", -1)
+    cluster.wait_until_fenced(1)
+    status = cluster.status()
+    assert status["health"] == "degraded"
+    assert any(cause["node"] == 1 and "metadata" in cause["problem"] for cause in status["causes"]), status["causes"]
+    assert cluster.wait_for_leader() != 1
+    assert requests.produce(cluster.nodes[1], ["stale:value"], timeout_ms=1_000) is not None
+    cluster.write(NEW)
+
+    cluster.deliver_metadata()
+    cluster.wait_healthy()
+    cluster.expect_records(OLD + NEW)

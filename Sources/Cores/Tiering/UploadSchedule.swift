@@ -19,7 +19,9 @@ struct UploadSchedule: Sendable {
   init(epoch: LeaderEpoch, _ log: LocalLog, now: Instant) {
     (self.epoch, self.waitingSince) = (epoch, now)
     guard log.config.uploads?.uploadInterval != nil else { return }
-    self.overdueEnd = max(log.lineage.epochs.entries.last?.startOffset ?? .zero, min(log.inheritedEnd, log.lineage.end))
+    let epochStart: Offset = log.lineage.epochs.entries.last?.startOffset ?? .zero
+    // The log may have been truncated since it was opened, so `inheritedEnd` can lie inside a batch.
+    self.overdueEnd = log.inheritedEnd > epochStart ? log.lineage.end : epochStart
   }
 
   mutating func update(_ log: LocalLog, uploadedEnd: Offset, now: Instant) {

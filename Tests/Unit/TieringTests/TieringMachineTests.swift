@@ -209,6 +209,16 @@ private struct Replica {
     #expect(ends == [nil, nil, Offset(4)])
   }
 
+  @Test func noUploadEndsWhereTheLogEndedBeforeATruncation() {
+    var (store, leader) = self.uploaded(end: 0)
+    leader.log.config.tiering?.uploadInterval = .seconds(30)
+    leader.grow(to: 4)
+    leader.log.inheritedEnd = Offset(3)
+    leader.machine = TieringMachine(seed: 1, pageSegmentCount: 4)
+    leader.tick(&store)
+    #expect(store.manifest?.endOffset == Offset(4))
+  }
+
   @Test func retentionCountsBothTiersOnceAndShrinksTheManifest() {
     var (store, leader) = self.uploaded()
     #expect(store.manifest?.pages.count == 2 && store.names.count == 12)

@@ -243,7 +243,8 @@ public final class KafkaAdmin: Sendable {
   ) async throws(KafkaError) -> [TopicPartition: Result<Int64, KafkaError>] {
     var results: [TopicPartition: Result<Int64, KafkaError>] = [:]
     try await self.perLeader(Array(offsets.keys), "delete records") { node, partitions throws(KafkaError) in
-      var request = DeleteRecordsRequest(timeoutMs: self.timeoutMs)
+      // The leader has to give up before this client does, or the error would blame the leader.
+      var request = DeleteRecordsRequest(timeoutMs: self.timeoutMs / 2)
       request.topics = Self.grouped(partitions).map { topic, partitions in
         .init(name: topic, partitions: partitions.map { .init(partitionIndex: $0.partition, offset: offsets[$0]!) })
       }
@@ -255,7 +256,11 @@ public final class KafkaAdmin: Sendable {
           if answer.errorCode == .none {
             results[partition] = .success(answer.lowWatermark)
           } else {
-            failures[partition] = KafkaError(answer.errorCode, about: "\(partition)", needs: .delete)
+            let unstored: String =
+              "\(partition): a replica that is down or behind has not stored the new start offset. The records are hidden, but can "
+              + "reappear. Repeat the deletion when all replicas are in sync"
+            failures[partition] = KafkaError(
+              answer.errorCode, answer.errorCode == .requestTimedOut ? unstored : nil, about: "\(partition)", needs: .delete)
           }
         }
       }

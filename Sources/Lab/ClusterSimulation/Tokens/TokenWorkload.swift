@@ -52,7 +52,9 @@ final class TokenWorkload: Sendable {
       guard let response = try? result.get(), self.succeeded(response.errorCode, "creating a token") else { return }
       self.client.board.count(.tokenCreated)
       let token = TokenCheck.Token(id: response.tokenId, hmac: response.hmac, expiry: response.expiryTimestampMs)
-      self.state.withLock { if lifetimeMs < 0 { $0.check.valid.append(token) } else { $0.check.expiring.append(token.id) } }
+      // A clock that has jumped ahead gives a short-lived token hours.
+      let isLasting: Bool = token.expiry > self.client.environment.wallClock().rawValue + 1_800_000
+      self.state.withLock { if lifetimeMs < 0 || isLasting { $0.check.valid.append(token) } else { $0.check.expiring.append(token.id) } }
     }
   }
 

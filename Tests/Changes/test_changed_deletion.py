@@ -168,3 +168,14 @@ def test_deleted_records_do_not_return_after_all_replicas_are_killed(brokers, tm
     cluster.wait_for_leader()
     cluster.restart(1)
     cluster.expect_records(OLD[50:])
+
+
+@pytest.mark.long
+def test_the_clock_of_a_group_coordinator_jumps_ahead(brokers):
+    cluster = brokers(3, {"offsets.retention.check.interval.ms": 200})
+    cluster.create_topic([1, 2, 3])
+    coordinator = cluster.nodes[cluster.coordinator("readers", 0)]
+    cluster.wait_for(lambda: requests.commit_offset(coordinator, "readers", 42) is None, "the offset is committed")
+
+    cluster.set_clock(coordinator, 8 * 24)
+    assert not happens_within(2, lambda: requests.committed_offset(coordinator, "readers") != 42)

@@ -13,6 +13,55 @@ def create_topic_without_syncs(cluster):
     cluster.wait_for(lambda: not any(cluster.unsynced_segments(number) for number in (1, 2, 3)), "the old records are synced")
 
 
+@pytest.mark.long
+def test_a_replica_that_missed_a_deletion_has_the_longest_log(brokers):
+    cluster = brokers(4)
+    create_topic_without_syncs(cluster)
+    cluster.write(NEW)
+    cluster.stop(3)
+    assert requests.delete_records(cluster.nodes[1], 50) is None
+    cluster.lose_power(2)
+    cluster.lose_power(1)
+
+    cluster.restart(3)
+    cluster.restart(1, 2)
+    cluster.wait_for_isr(1, 2, 3)
+    assert cluster.records() == (OLD + NEW)[50:]
+
+
+@pytest.mark.long
+def test_a_suspect_that_missed_a_deletion_has_an_equal_log(brokers):
+    cluster = brokers(4)
+    cluster.create_topic([2, 1, 3], {"flush.policy": "os", "min.insync.replicas": 2})
+    cluster.kill(3)
+    cluster.kill(2)
+    cluster.wait_for_leader()
+    cluster.pause(1)
+    cluster.restart(2)
+    cluster.kill(2)
+    cluster.resume(1)
+    cluster.wait_for(lambda: requests.delete_records(cluster.nodes[1], 50) is None, "the deletion is acknowledged")
+    cluster.kill(1)
+
+    cluster.restart(2, 1)
+    cluster.wait_for_isr(1, 2)
+    assert cluster.records() == OLD[50:]
+
+
+def test_the_only_member_of_the_isr_leads_again_after_a_crash(brokers):
+    # The session of the stopped broker outlasts the test.
+    cluster = brokers(4, {"broker.session.timeout.ms": 600_000})
+    cluster.create_topic([1, 2, 3], {"min.insync.replicas": 1})
+    cluster.kill(3)
+    cluster.stop(2)
+    cluster.write(NEW)
+    cluster.kill(1)
+
+    cluster.restart(1)
+    assert cluster.wait_for_leader() == 1
+    cluster.expect_records(OLD + NEW)
+
+
 def test_the_minimum_is_raised_while_the_leader_has_late_metadata(brokers):
     cluster = brokers(4)
     cluster.create_topic([1, 2, 3], {"min.insync.replicas": 2}, records=[])

@@ -91,6 +91,8 @@ UNFIXED = [
     # A broker died before it had created a new partition's log, and restarted without one of its volumes. It cannot tell that the log
     # never existed, so it waits for `apus storage give-up` after the volume is back.
     (9330465, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,share-groups"),
+    # With round trips of 199 ms, brokers need more than a session to reach a new controller. It fences them, and they must rejoin the ISRs.
+    (9400158, "--nodes 3 --seconds 26 --roles separate --faults all --load varied --conditions slow-network"),
 ]
 
 

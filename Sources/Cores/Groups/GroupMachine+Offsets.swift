@@ -205,6 +205,7 @@ extension GroupMachine {
   /// Offsets go when nobody has used them for `offsets.retention.minutes`: counted from when the group was left, or where there never was
   /// one, from the commit. What a group still reads stays (KIP-211).
   mutating func expireOffsets() {
+    guard let lead: Int64 = self.clockLead?.wholeMilliseconds else { return }
     let retention = self.desk.settings.offsetRetention.wholeMilliseconds
     var (groups, count) = (0, 0)
     // A partition with a pending offset never expires, so this stays the same.
@@ -225,7 +226,7 @@ extension GroupMachine {
       for topic in self.offsets[group]?.all ?? [] where !subscribed.contains(topic.topic) && consumers?.reads(topic.topic) != true {
         for (partition, offset) in topic.partitions where !self.offsets.isUnstable(group, TopicPartition(topic.topic, partition)) {
           let end = offset.expireTime == .none ? max(offset.commitTime, leftAt ?? .none).rawValue + retention : offset.expireTime.rawValue
-          if self.desk.time.rawValue >= end { expired.append(TopicPartition(topic.topic, partition)) }
+          if self.desk.time.rawValue - lead >= end { expired.append(TopicPartition(topic.topic, partition)) }
         }
       }
       for partition in expired { self.write(.offset(group: group, partition, nil)) }

@@ -22,6 +22,9 @@ public struct GroupMachine<Token: Sendable>: Sendable {
     self.desk = GroupDesk(settings: settings, seed: seed, now: now)
   }
 
+  /// Offsets expire this much later than the wall clock says. With nil, none does.
+  public var clockLead: Duration? = .zero
+
   /// When `timerFired` is due; nil: never.
   public var nextDeadline: Instant? { self.desk.timers.nextInstant }
 

@@ -16,6 +16,8 @@ public struct PartitionRegistration: Hashable, Sendable {
   public var eligibleLeaderReplicas: [NodeID] = []
   /// No leader has reported to the controller since an unclean election (KIP-704).
   public var isRecovering: Bool = false
+  /// A new leader hides its records below this offset, because others have deleted them.
+  public var electedLogStart: Offset = .zero
 
   public init(
     leader: NodeID, leaderEpoch: LeaderEpoch, partitionEpoch: PartitionEpoch, assignedReplicas: [NodeID], inSyncReplicas: [NodeID],

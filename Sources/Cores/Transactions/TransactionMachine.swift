@@ -41,6 +41,8 @@ public struct TransactionMachine<Token: Sendable>: Sendable {
   private var outcomeCount: UInt64
   var now: Instant
   var time = Timestamp.none
+  /// IDs expire this much later than the wall clock says. With nil, none does.
+  public var clockLead: Duration? = .zero
   private var effects: [TransactionEffect<Token>] = []
   #if APUS_MUTANTS
     public var mutant: TransactionMutant?
@@ -196,7 +198,8 @@ public struct TransactionMachine<Token: Sendable>: Sendable {
   }
 
   private mutating func expireIDs() {
-    let limit = self.time.rawValue - self.settings.idExpiration.wholeMilliseconds
+    guard let lead: Int64 = self.clockLead?.wholeMilliseconds else { return }
+    let limit = self.time.rawValue - lead - self.settings.idExpiration.wholeMilliseconds
     let expired: [String] = self.ids { $0.stored.state.isAtRest && $0.waiting.isEmpty && $0.stored.updateTime.rawValue <= limit }
     for id in expired {
       self.entries[id] = nil

@@ -259,6 +259,7 @@ extension ControllerDriver {
             ends[partition] = UncleanElections.LogEnd(
               replica, leaderEpoch: LeaderEpoch(info.lastWrittenLeaderEpoch), endOffset: Offset(info.logEndOffset),
               highWatermark: Offset(info.highWatermark), committedEpoch: LeaderEpoch(info.committedLeaderEpoch))
+            ends[partition]?.startOffset = Offset(info.logStartOffset)
             for end in info.epochEnds.suffix(UncleanElections.epochEndsMax) {
               ends[partition]?.epochEnds[LeaderEpoch(end.epoch)] = Offset(end.endOffset)
             }

@@ -32,7 +32,8 @@ extension PartitionRecord {
       unconfirmedReplicas: image.unconfirmedReplicas.isEmpty ? nil : numbers(image.unconfirmedReplicas),
       targetReplicationFactor: image.targetReplicationFactor, adoptedLeaderEpoch: image.adoptedLeaderEpoch.rawValue,
       repairReason: image.repairReason?.rawValue ?? 0,
-      suspectReplicas: image.suspectReplicas.isEmpty ? nil : numbers(image.suspectReplicas))
+      suspectReplicas: image.suspectReplicas.isEmpty ? nil : numbers(image.suspectReplicas),
+      electedLogStart: image.electedLogStart.rawValue)
   }
 }
 
@@ -54,6 +55,7 @@ extension PartitionImage {
     if self.reason == .created, record.leaderEpoch > 0 { (self.reason, self.adoptedLeaderEpoch) = (.unspecified, self.leaderEpoch) }
     self.unconfirmedReplicas = nodes(record.unconfirmedReplicas ?? [])
     self.suspectReplicas = nodes(record.suspectReplicas ?? [])
+    self.electedLogStart = Offset(record.electedLogStart)
     self.repairReason = record.repairReason == 0 ? nil : changeReason(record.repairReason)
     self.targetReplicationFactor = record.targetReplicationFactor
   }
@@ -73,7 +75,8 @@ extension PartitionChangeRecord {
       leaderRecoveryState: change.leaderRecoveryState?.rawValue ?? sameRecoveryState, directories: change.directories,
       eligibleLeaderReplicas: change.eligibleLeaderReplicas.map(numbers), lastKnownElr: change.lastKnownEligibleLeaderReplicas.map(numbers),
       reason: change.reason.rawValue, unconfirmedReplicas: change.unconfirmedReplicas.map(numbers),
-      targetReplicationFactor: change.targetReplicationFactor ?? sameTarget, suspectReplicas: change.suspectReplicas.map(numbers))
+      targetReplicationFactor: change.targetReplicationFactor ?? sameTarget, suspectReplicas: change.suspectReplicas.map(numbers),
+      electedLogStart: change.electedLogStart.rawValue)
     if let cause = change.cause {
       self.causes = [
         .init(brokerId: cause.nodeID.rawValue, signal: cause.signal.rawValue, measured: cause.measured, reference: cause.reference)
@@ -98,6 +101,7 @@ extension PartitionChange {
     self.lastKnownEligibleLeaderReplicas = record.lastKnownElr.map(nodes)
     self.unconfirmedReplicas = record.unconfirmedReplicas.map(nodes)
     self.suspectReplicas = record.suspectReplicas.map(nodes)
+    self.electedLogStart = Offset(record.electedLogStart)
     self.targetReplicationFactor = record.targetReplicationFactor == sameTarget ? nil : record.targetReplicationFactor
     self.cause = record.causes.first.flatMap {
       MoveCause(broker: $0.brokerId, signal: $0.signal, measured: $0.measured, reference: $0.reference)

@@ -13,7 +13,7 @@ struct ChangeSafetyTests {
     .electsWithoutComparing: Self.electsTheMostCompleteLog, .trustsUnregisteredLeader: Self.unregisteredBrokerDoesNotLead,
     .ignoresUnsyncedTopics: Self.goesByThePolicyOfTheCrash, .revertDropsCopies: Self.dropsOnlyTheAbsentTarget,
     .electsUnfinishedCopy: Self.electsNoUnfinishedCopy, .toleratesLateMetadata: Self.fencesLateBroker,
-    .recreatesUnseenTopic: Self.awaitsDeletionBeforeCreation,
+    .recreatesUnseenTopic: Self.awaitsDeletionBeforeCreation, .revivesDeletedRecords: Self.handsOnTheLogStart,
   ]
 
   @Test(arguments: ControllerMutant.allCases.filter { Self.promises[$0] != nil }) func promiseHolds(mutant: ControllerMutant) throws {
@@ -47,11 +47,14 @@ struct ChangeSafetyTests {
     }
 
     /// Each log is given as the ends of its leader epochs. Returns the leader afterwards.
-    mutating func compare(_ logs: KeyValuePairs<Int32, KeyValuePairs<Int32, Int64>>, isForced: Bool = false) -> Int32 {
+    mutating func compare(
+      _ logs: KeyValuePairs<Int32, KeyValuePairs<Int32, Int64>>, isForced: Bool = false, starts: [Int32: Int64] = [:]
+    ) -> Int32 {
       let ends = logs.map { node, epochs in
         var end = UncleanElections.LogEnd(
           NodeID(node), leaderEpoch: LeaderEpoch(epochs.last?.key ?? -1), endOffset: Offset(epochs.last?.value ?? 0))
         for (epoch, offset) in epochs { end.epochEnds[LeaderEpoch(epoch)] = Offset(offset) }
+        end.startOffset = Offset(starts[node] ?? 0)
         return end
       }
       _ = try? self.harness.run(
@@ -67,6 +70,17 @@ struct ChangeSafetyTests {
     try cluster.fence(3, 2, 1)
     try cluster.restart(2, 3, 1)
     return cluster.compare([1: [0: 2], 2: [0: 9], 3: [0: 7]]) == 2 && cluster.partition.uncleanLeaderEpoch == cluster.partition.leaderEpoch
+  }
+
+  /// Replica 3 missed a deletion. An unclean election later reuses offsets, and must not hide them.
+  private static func handsOnTheLogStart(_ mutant: ControllerMutant?) throws -> Bool {
+    var cluster = try Cluster(mutant)
+    try cluster.fence(3, 2, 1)
+    try cluster.restart(2, 3, 1)
+    guard cluster.compare([1: [0: 6], 2: [0: 6], 3: [0: 9]], starts: [1: 5, 2: 5]) == 3, cluster.partition.electedLogStart == Offset(5)
+    else { return false }
+    try cluster.fence(3)
+    return cluster.compare([1: [0: 2], 2: [0: 2]], isForced: true) == 1 && cluster.partition.electedLogStart == .zero
   }
 
   @Test func waitsForEveryFormerMemberAndEveryRunningReplica() throws {
@@ -121,9 +135,10 @@ struct ChangeSafetyTests {
     var cluster = try Cluster(minInSync: 1)
     try cluster.setEligible(false)
     cluster.harness.activate()
-    cluster.harness.outlive(4, 5)
+    // A longer step would count as a stall of the controller.
+    for _ in 0..<600 { _ = cluster.harness.session(.timeAdvanced, after: .milliseconds(100)) }
     try cluster.fence(1)
-    #expect(cluster.partition.inSyncReplicas == nodes(1, 2, 3))
+    #expect(cluster.partition.inSyncReplicas == nodes(1, 2, 3) && !cluster.partition.hasLeader)
     try cluster.setEligible(true)
     _ = cluster.harness.session(.deactivated)
     try cluster.harness.addBroker(2, incarnation: 2, previousEpoch: cluster.harness.image.broker(NodeID(2))!.epoch)
@@ -174,12 +189,24 @@ struct ChangeSafetyTests {
     #expect(try lax.reassign(nil) == nil)
   }
 
+  @Test func anOfflinePartitionKeepsItsUnfinishedCopies() throws {
+    var cluster = try Cluster(replicas: [1], minInSync: 1)
+    #expect(try cluster.reassign([2, 3]) == nil)
+    try cluster.fence(3, 1)
+    #expect(try cluster.reassign([4]) == .invalidReplicaAssignment)
+    try cluster.harness.run(GiveUpReassignmentTargets(nodes(3)))
+    #expect(cluster.partition.addingReplicas == nodes(2, 3))
+    try cluster.harness.run(UnregisterBroker(nodeID: NodeID(3)))
+    #expect(cluster.partition.isReplica(NodeID(2)) && cluster.partition.isReplica(NodeID(1)))
+  }
+
   private static func electsNoUnfinishedCopy(_ mutant: ControllerMutant?) throws -> Bool {
     var cluster = try Cluster(mutant, replicas: [1, 2], minInSync: 1, unclean: true)
     try cluster.fence(2)
     _ = try cluster.reassign([1, 3])
     try cluster.fence(1)
     guard cluster.compare([3: [0: 1]]) == -1 else { return false }
+    try cluster.harness.unfence(1)
     _ = try cluster.reassign([1])
     return !cluster.partition.isReplica(NodeID(3))
   }
@@ -232,15 +259,26 @@ struct ChangeSafetyTests {
     return creates("t")
   }
 
-  @Test func eachBrokerIsToldTheLatestOtherClock() throws {
+  @Test func theLastReadingOfABrokerThatIsDownStillCounts() throws {
+    var cluster = try Cluster()
+    try cluster.fence(2, 3, 4, 5)
+    var clocks = PeerClocks()
+    clocks.note(Timestamp(1_000), of: NodeID(1), now: .origin)
+    clocks.note(Timestamp(1_000), of: NodeID(2), now: .origin)
+    clocks.note(Timestamp(9_000_000), of: NodeID(1), now: .origin + .seconds(60))
+    #expect(clocks.reference(for: NodeID(1), in: cluster.harness.image, now: .origin + .seconds(60)) == Timestamp(61_000))
+  }
+
+  @Test func noBrokerIsToldTheOneWrongClock() throws {
     let image = try Cluster().harness.image
     var clocks = PeerClocks()
     clocks.note(Timestamp(9_000_000), of: NodeID(1), now: .origin)
-    #expect(clocks.latest(except: NodeID(1), in: image, now: .origin) == Timestamp(0))
+    #expect(clocks.reference(for: NodeID(1), in: image, now: .origin) == Timestamp(0))
     for node in Int32(2)...5 { clocks.note(.none, of: NodeID(node), now: .origin) }
-    #expect(clocks.latest(except: NodeID(1), in: image, now: .origin) == .none)
+    #expect(clocks.reference(for: NodeID(1), in: image, now: .origin) == .none)
     clocks.note(Timestamp(1_000), of: NodeID(2), now: .origin)
+    #expect(clocks.reference(for: NodeID(1), in: image, now: .origin) == Timestamp(1_000))
     clocks.note(Timestamp(2_000), of: NodeID(3), now: .origin)
-    #expect(clocks.latest(except: NodeID(1), in: image, now: .origin + .seconds(1)) == Timestamp(3_000))
+    for node in nodes(1, 2, 3) { #expect(clocks.reference(for: node, in: image, now: .origin + .seconds(1)) == Timestamp(3_000)) }
   }
 }

@@ -187,7 +187,7 @@ import Testing
 
   /// They are in the logs of clusters.
   @Test func reasonsKeepTheirNumbers() {
-    #expect(PartitionChangeReason.allCases.map(\.rawValue) == Array(0...34))
+    #expect(PartitionChangeReason.allCases.map(\.rawValue) == Array(0...35))
     #expect(PartitionChangeReason.created.rawValue == 1 && PartitionChangeReason.uncleanElection.rawValue == 15)
     #expect(PartitionChangeReason.directoryAssigned.rawValue == 21 && PartitionChangeReason.controlledShutdown.rawValue == 4)
   }

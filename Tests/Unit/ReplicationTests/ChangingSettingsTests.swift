@@ -180,7 +180,7 @@ struct ChangingSettingsTests {
   }
 
   private static func deletesByEarlierClock(_ mutant: Mutant?) -> Bool {
-    Self.time(mutant, peer: 900) == .init(earliest: Timestamp(1_000), spread: .seconds(4))
+    Self.time(mutant, peer: 900) == .init(earliest: Timestamp(1_000), spread: .seconds(4), ownLead: .seconds(4))
       && Self.time(mutant, peer: 8_900) == .init(earliest: Timestamp(5_000), spread: .seconds(4)) && Self.time(mutant, peer: 0) == nil
   }
 }

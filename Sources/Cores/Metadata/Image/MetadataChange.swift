@@ -48,6 +48,8 @@ public struct PartitionChange: Sendable, Hashable {
   public var lastKnownEligibleLeaderReplicas: [NodeID]?
   public var unconfirmedReplicas: [NodeID]?
   public var suspectReplicas: [NodeID]?
+  /// Applies only with a leader that may lack committed records.
+  public var electedLogStart: Offset = .zero
   public var targetReplicationFactor: Int16?
   /// Says nothing about the partition itself: it goes along with the change.
   public var reason: PartitionChangeReason = .unspecified

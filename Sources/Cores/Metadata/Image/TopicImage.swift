@@ -29,6 +29,8 @@ public struct PartitionImage: Sendable, Hashable {
   /// Members of the ISR or ELR that may have lost unsynced records in an unclean shutdown. They are remembered until records can be
   /// committed again, because each may still have more than any other replica. See `ReplicaComparison`.
   public var suspectReplicas: [NodeID] = []
+  /// A leader that was elected for its longer log may have missed a deletion, and starts its log here. Zero once it has a follower in sync.
+  public var electedLogStart: Offset = .zero
   /// The log directory of each assigned replica, in their order; `.zero` where it is not known (KIP-858).
   public var directories: [KafkaUUID]
   /// The controller adds replicas until there are this many (`GrowInternalTopics`). 0 means that it adds none.
@@ -84,8 +86,11 @@ public struct PartitionImage: Sendable, Hashable {
       // Naming a leader begins a new leader epoch, even if it is the same one.
       self.leader = leader
       self.leaderEpoch = LeaderEpoch(self.leaderEpoch.rawValue + 1)
-      if leader != .none, self.leaderRecoveryState == .recovering { self.uncleanLeaderEpoch = self.leaderEpoch }
+      if leader != .none, self.leaderRecoveryState == .recovering {
+        (self.uncleanLeaderEpoch, self.electedLogStart) = (self.leaderEpoch, change.electedLogStart)
+      }
     }
+    if self.inSyncReplicas.count > 1 { self.electedLogStart = .zero }
     // Kafka's controller and earlier releases do not know this list.
     if !self.suspectReplicas.isEmpty {
       self.suspectReplicas = self.suspectReplicas.filter { self.isReplica($0) && !(self.hasLeader && self.inSyncReplicas.contains($0)) }

@@ -11,6 +11,8 @@ public struct DeletionPermit: Hashable, Sendable {
     public var earliest: Timestamp
     /// By how much the later clock is ahead.
     public var spread: Duration
+    /// By how much this broker's clock is ahead of `earliest`.
+    public var ownLead: Duration = .zero
   }
 
   var mutant: Mutant?
@@ -35,6 +37,7 @@ public struct DeletionPermit: Hashable, Sendable {
     if self.peerClock.rawValue < 0 || self.mutant == .deletesByOwnClock { return Time(earliest: wallClock, spread: .zero) }
     guard self.peerClock.rawValue > 0 else { return nil }
     let peer: Int64 = min(self.peerClock.rawValue, .max / 2) + (now - self.peerClockReadAt).wholeMilliseconds
-    return Time(earliest: Timestamp(min(peer, wallClock.rawValue)), spread: .milliseconds(abs(peer - wallClock.rawValue)))
+    let lead: Int64 = wallClock.rawValue - peer
+    return Time(earliest: Timestamp(min(peer, wallClock.rawValue)), spread: .milliseconds(abs(lead)), ownLead: .milliseconds(max(0, lead)))
   }
 }

@@ -54,7 +54,8 @@ final class ReplicaLogInfoApi: Sendable {
         partition: id, lastWrittenLeaderEpoch: info.lastEpoch.rawValue,
         currentLeaderEpoch: catalog.image.topic(topic)?[PartitionID(id)]?.leaderEpoch.rawValue ?? -1, logEndOffset: info.end.rawValue,
         errorCode: .none, highWatermark: info.highWatermark.rawValue, committedLeaderEpoch: info.committedEpoch.rawValue,
-        epochEnds: info.epochEnds.map { .init(epoch: $0.epoch.rawValue, endOffset: $0.endOffset.rawValue) })
+        epochEnds: info.epochEnds.map { .init(epoch: $0.epoch.rawValue, endOffset: $0.endOffset.rawValue) },
+        logStartOffset: partition.state.withLock { $0.log.logStartOffset.rawValue })
     }
   }
 

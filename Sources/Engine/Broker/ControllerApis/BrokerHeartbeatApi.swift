@@ -63,7 +63,7 @@ final class BrokerHeartbeatApi: Sendable {
       (self.node.environment.now(), self.node.environment.wallClock(), self.controller.image)
     return self.clocks.withLock { clocks in
       clocks.note(wallClock, of: self.node.config.nodeID, now: now)
-      return clocks.latest(except: broker, in: image, now: now)
+      return clocks.reference(for: broker, in: image, now: now)
     }
   }
 

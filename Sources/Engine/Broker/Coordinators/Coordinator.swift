@@ -3,6 +3,7 @@ import Environment
 import Model
 import NIOCore
 import Records
+import Replication
 import Storage
 import Synchronization
 
@@ -23,6 +24,8 @@ protocol CoordinatorMachine: Sendable {
   mutating func timerFired(now: Instant, time: Timestamp, into effects: inout [Effect])
   /// Requests were refused since the log could last be written to.
   mutating func writableAgain(now: Instant)
+  /// By how much the wall clock is ahead of the other nodes'. Nil if nothing may expire now; see `DeletionPermit`.
+  var clockLead: Duration? { get set }
 }
 
 /// What an effect of a machine comes to.
@@ -441,6 +444,7 @@ extension Coordinator: Expirable {
       self.noteWritable(true, &state)
       // The process or the machine stood still, and heartbeats may wait to be read.
       if now - armed > Self.sleepMin { state.machine?.writableAgain(now: now) }
+      state.machine?.clockLead = self.partition.surroundings.lease.deletionTime(self.environment)?.ownLead
       let postponed = state.postponed
       state.postponed = []
       return self.run(postponed + [{ machine, now, time, effects in machine.timerFired(now: now, time: time, into: &effects) }], &state)

@@ -5,6 +5,7 @@ import Environment
 import LogCore
 import Metadata
 import Model
+import Replication
 import Storage
 import Synchronization
 
@@ -63,9 +64,10 @@ final class LogManager: Sendable {
     self.background.every(self.node.config.recoveryPointCheckpointInterval) { self.moveRecoveryPoints() }
     self.background.every(self.node.config.logStartOffsetCheckpointInterval) { self.writeCheckpoints() }
     self.background.every(self.node.config.producerIDExpirationCheckInterval) {
-      let now = self.node.environment.wallClock()
+      let partitions: [Partition] = Array(self.cache.catalog.hostedPartitions)
+      guard let now = partitions.first?.surroundings.lease.deletionTime(self.node.environment)?.earliest else { return }
       let expiration = self.node.dynamicConfig.settings.producerIDExpiration
-      for partition in self.cache.catalog.hostedPartitions {
+      for partition in partitions {
         partition.withAttachedLog { state in
           state.log.config.producerIDExpiration = expiration
           _ = state.log.expireProducers(now: now)

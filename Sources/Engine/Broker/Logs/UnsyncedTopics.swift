@@ -59,7 +59,8 @@ final class UnsyncedTopics: Sendable {
   private static func read(_ path: String, on disk: any DiskPort) -> [KafkaUUID]? {
     let text: String?
     do throws(DiskError) { text = try SmallFile.readText(path, on: disk) } catch { return nil }
-    let lines: [Substring] = (text ?? "").split(whereSeparator: \.isNewline)
+    // An earlier release wrote no such file, whatever it left unsynced.
+    guard let lines: [Substring] = text?.split(whereSeparator: \.isNewline) else { return nil }
     let topics: [KafkaUUID] = lines.compactMap { KafkaUUID(String($0)) }
     return topics.count == lines.count ? topics : nil
   }

@@ -49,6 +49,8 @@ extension Partition {
     case .follower:
       let highWatermark = state.highWatermark
       self.handle(.stopped(.notLeaderOrFollower), &state, &effects)
+      // This fails only for a log that is offline, which serves nothing.
+      try? state.log.advanceLogStart(to: min(registration.electedLogStart, state.log.logEndOffset))
       var leader = Machine(
         node: self.node, registration: registration, settings: state.settings.leader, log: state.positions(highWatermark: highWatermark),
         standings: standings(), now: self.environment.now())

@@ -176,6 +176,8 @@ final class BrokerServer: Sendable {
         if let error { return failed(error) }
         // The next checkpoint repeats a write that fails, and reports it.
         for directory in self.logs.directories.forPartitions { try? directory.store.writeLoweredHighWatermarks() }
+        // Without that file, a crash would make every replica a suspect.
+        if self.logs.unsyncedTopics.atStartup == nil { self.logs.unsyncedTopics.prune() }
         // Before the broker serves: every earlier copy of a directory is then known to be old, and no lost replica can be elected.
         self.advanceGenerations { self.membership.tell(.partitionsLoaded) }
       })

@@ -79,7 +79,7 @@ extension PartitionLog {
     let plan = self.rewritePlan(now)
     // Written down before the first segment takes its place.
     self.store.checkpoints.expectGaps(below: candidate.endOffset, in: self.topicPartition)
-    self.store.checkpoints.noteRemovedTombstones(below: .zero, in: self.topicPartition)
+    self.store.checkpoints.noteRemovedTombstones(below: self.compactionMarks?.removedTombstonesEnd ?? .zero, in: self.topicPartition)
     let round = CompactionRound(
       plan, candidate, self.config, producers: try self.producerTable(), memory: memory, loadFactor: loadFactor,
       deletionGrace: deletionGrace, clockSpread: clockSpread)
@@ -90,7 +90,8 @@ extension PartitionLog {
   public var compactionMarks: (compactedEnd: Offset, removedTombstonesEnd: Offset)? {
     let compactedEnd: Offset = self.store.checkpoints.compactedEnd(of: self.topicPartition)
     let removedEnd: Offset? = self.store.checkpoints.removedTombstonesEnd(of: self.topicPartition)
-    return removedEnd == nil && compactedEnd == .zero ? nil : (compactedEnd, removedEnd ?? .zero)
+    // Earlier releases and Kafka did not note what they removed.
+    return removedEnd == nil && compactedEnd == .zero ? nil : (compactedEnd, removedEnd ?? compactedEnd)
   }
 
   /// Notes that this log is copied from one that lacks tombstones or markers below `end`. Returns whether the checkpoints have to be

@@ -143,6 +143,10 @@ final class ChangeCheck: Sendable {
         if record.isSynced { return self.fail("broker \(leader.node.id) was elected without the synced offset \(record.offset)") }
         self.board.count(.unsyncedLost)
       }
+      let start: Offset = max(leader.start, change.after.electedLogStart)
+      if change.reason != .uncleanElection, start < min(state.deletedEnd, leader.end) {
+        return self.fail("broker \(leader.node.id) was elected to start at \(start), after a deletion before \(state.deletedEnd)")
+      }
       self.strikeOff(missingFrom: leader, in: change.after.leaderEpoch, &state)
     }
   }

@@ -49,7 +49,7 @@ enum ChangeScene {
   private static let shrink: [ChangeStep] = [.set(minimum, "2"), .kill(2), .awaitInSync(2), .wait(300), .kill(1), .awaitInSync(1)]
   private static let unsynced: [ChangeStep] = [.set(flush, "os"), .wait(800)]
 
-  static let all: [[ChangeStep]] = Self.ofReplication + Self.ofElections + Self.ofDeletion + Self.ofAssignment
+  static let all: [[ChangeStep]] = Self.ofReplication + Self.ofElections + Self.ofDeletion + Self.ofAssignment + [Self.deletionAndPowerLoss]
 
   private static let ofReplication: [[ChangeStep]] = [
     [
@@ -100,8 +100,15 @@ enum ChangeScene {
     [.delayMetadata(0, 1_500), .recreateTopic, .wait(2_500)],
   ]
 
+  /// A replica that missed a deletion has the longest log.
+  private static let deletionAndPowerLoss: [ChangeStep] =
+    unsynced + [
+      .set(minimum, "2"), .wait(600), .stop(2), .awaitInSync(2), .deleteRecords(thenCutPower: nil), .wait(200), .cutPower(1), .cutPower(0),
+      .wait(1_000), .start(2), .start(1), .start(0), .wait(2_000),
+    ]
+
   /// How many numbers `draw` is called with.
-  static var drawCount: Int { Self.all.count + 4 }
+  static var drawCount: Int { Self.all.count + 3 }
 
   /// The scene with this number, varied. Numbers beyond `all` give a sequence of random steps.
   static func draw(_ number: Int, using generator: inout SeededGenerator) -> [ChangeStep] {

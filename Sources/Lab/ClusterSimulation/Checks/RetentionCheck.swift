@@ -10,7 +10,7 @@ import VirtualWorld
 struct RetentionCheck: Sendable {
   private let topics: [SimulationPlan.Topic]
   private let clocks: [ClockError]
-  /// A clock that has jumped is capped by the latest of the others.
+  /// A clock that has jumped is capped by another node's.
   private let usesAnyClock: Bool
   private let ledger: Ledger
   private let board: Board

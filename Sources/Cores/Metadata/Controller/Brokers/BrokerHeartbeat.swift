@@ -168,6 +168,7 @@ extension ControllerMachine {
     if let busiest = heartbeat.report?.partitions, busiest.count <= LoadReport.partitionsMax {
       self.sessions.busiestPartitions[heartbeat.nodeID] = busiest
     }
+    if heartbeat.wantsShutdown { self.sessions.shutdownEpochs[heartbeat.nodeID] = heartbeat.epoch }
     // Nobody has read what is not written yet.
     let offset = min(heartbeat.metadataOffset, self.image.offset)
     self.sessions.handle(

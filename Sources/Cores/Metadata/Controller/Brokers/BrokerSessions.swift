@@ -114,6 +114,8 @@ public struct BrokerSessions: Sendable, Equatable {
   public internal(set) var partlyFenced: [NodeID] = []
   /// The partitions in each broker's last load report. Their topics get new leaders first.
   var busiestPartitions: [NodeID: [LoadReport.Partition]] = [:]
+  /// The last epoch in which each broker asked to shut down. Its session can outlast its process.
+  var shutdownEpochs: [NodeID: BrokerEpoch] = [:]
   var metadataLag: MetadataLagWatch = MetadataLagWatch()
   var mutant: ControllerMutant?
 

@@ -1,8 +1,8 @@
 import Base
 import Model
 
-/// The wall clocks that brokers report in their heartbeats. Each broker is told the latest one of another node, and deletes records only if
-/// they are old enough by that clock and by its own.
+/// The wall clocks that brokers report in their heartbeats. Each broker is told their median, or with only two clocks the other one. It
+/// deletes records only if they are old enough by that clock and by its own.
 public struct PeerClocks: Sendable {
   private struct Reading: Sendable {
     /// `none` from Kafka and earlier releases.
@@ -23,17 +23,24 @@ public struct PeerClocks: Sendable {
     self.readings[node] = Reading(time: Timestamp(min(time.rawValue, .max / 2)), at: now)
   }
 
-  /// 0 while an unfenced broker has yet to report the first such clock, and `none` if no other node will.
-  public func latest(except node: NodeID, in image: MetadataImage, now: Instant) -> Timestamp {
-    var latest: Int64 = -1
+  /// 0 while an unfenced broker has yet to report the first such clock, and `none` if no other node has or will.
+  public func reference(for node: NodeID, in image: MetadataImage, now: Instant) -> Timestamp {
     // The same in any order.
-    for (other, reading) in self.readings where other != node && reading.time.rawValue > 0 && now - reading.at <= Self.ageMax {
-      latest = max(latest, reading.time.rawValue + (now - reading.at).wholeMilliseconds)
+    let times: [(node: NodeID, time: Int64)] = self.readings.compactMap { other, reading in
+      let isUsable: Bool = reading.time.rawValue > 0 && now - reading.at <= Self.ageMax
+      return isUsable ? (other, reading.time.rawValue + (now - reading.at).wholeMilliseconds) : nil
     }
-    if latest > 0 { return Timestamp(latest) }
+    let votes: [Int64] = times.filter { times.count > 2 || $0.node != node }.map(\.time).sorted()
+    if !votes.isEmpty { return Timestamp(votes[(votes.count - 1) / 2]) }
     let isAwaited: Bool = image.brokers.contains { broker in
       broker.nodeID != node && !broker.isFenced && self.readings[broker.nodeID].map { now - $0.at > Self.ageMax } ?? true
     }
-    return isAwaited ? Timestamp(0) : .none
+    if isAwaited { return Timestamp(0) }
+    // The other brokers are down. What their clocks last said is still a second opinion.
+    let earlier: [Int64] = image.brokers.compactMap { broker in
+      guard broker.nodeID != node, let reading = self.readings[broker.nodeID], reading.time.rawValue > 0 else { return nil }
+      return reading.time.rawValue + (now - reading.at).wholeMilliseconds
+    }
+    return earlier.max().map { Timestamp($0) } ?? .none
   }
 }

@@ -113,6 +113,12 @@ public struct AlterPartitionReassignments: RetriableRequest {
     // An unfinished copy that is no longer wanted goes at once. As a removing replica, it would pass for an original one.
     let former: [NodeID] = plan.partition.formerMembers
     let unfinished: [NodeID] = former.isEmpty ? [] : plan.partition.addingReplicas.filter { !former.contains($0) }
+    if !plan.partition.hasLeader, let copy = unfinished.first(where: { !replicas.contains($0) }) {
+      throw ApiError(
+        .invalidReplicaAssignment,
+        "The partition has no leader, and the unfinished copy on broker \(copy) may be all that is left of it. Elect a leader first, or "
+          + "keep that broker in the assignment.")
+    }
     plan.removingReplicas = current.filter { !replicas.contains($0) && !unfinished.contains($0) }.sorted()
     plan.addingReplicas = replicas.filter { !current.contains($0) }.sorted()
     // A replica that a move under way adds is still being added, also if it is in sync by now: taken back, the move takes it along.
@@ -208,6 +214,11 @@ extension PartitionPlan {
   mutating func giveUp(_ gone: [NodeID]) {
     let gone: [NodeID] = gone.filter { !self.holders.contains($0) || mutates(self.mutant, .revertDropsCopies) }
     if self.addingReplicas.contains(where: { gone.contains($0) }) {
+      // While nobody leads, the unfinished copy of another target may be all that is left.
+      if !self.partition.hasLeader, !self.addingReplicas.allSatisfy(gone.contains), !self.partition.formerMembers.isEmpty {
+        if self.uncleanReplica != nil { self.dropTargets(gone) }
+        return
+      }
       var reverted = self
       let isClean: Bool = reverted.revert() && self.revertKeepsCopies
       if isClean || (self.hasNothingElsewhere(than: reverted.assignedReplicas) && !reverted.isReassigning) {
@@ -217,18 +228,22 @@ extension PartitionPlan {
         // new ones that have everything. This is asked for again until then; who is unregistered by hand does not come back.
         return
       } else {
-        let rest = self.assignedReplicas.filter { !gone.contains($0) || !self.addingReplicas.contains($0) }
-        // If nobody would be left, then nobody goes.
-        if !rest.isEmpty { self.assignedReplicas = rest }
-        for _ in self.addingReplicas.filter(gone.contains) { self.keepRemovingReplica() }
-        self.addingReplicas.removeAll { gone.contains($0) }
-        if self.assignedReplicas.allSatisfy({ self.removingReplicas.contains($0) }) { self.removingReplicas = [] }
+        self.dropTargets(gone)
       }
     }
     if self.removingReplicas.contains(where: { gone.contains($0) }) {
       self.assignedReplicas.removeAll { gone.contains($0) && self.removingReplicas.contains($0) }
       self.removingReplicas.removeAll { gone.contains($0) }
     }
+  }
+
+  private mutating func dropTargets(_ gone: [NodeID]) {
+    let rest = self.assignedReplicas.filter { !gone.contains($0) || !self.addingReplicas.contains($0) }
+    // If nobody would be left, then nobody goes.
+    if !rest.isEmpty { self.assignedReplicas = rest }
+    for _ in self.addingReplicas.filter(gone.contains) { self.keepRemovingReplica() }
+    self.addingReplicas.removeAll { gone.contains($0) }
+    if self.assignedReplicas.allSatisfy({ self.removingReplicas.contains($0) }) { self.removingReplicas = [] }
   }
 
   /// Even one that is down keeps the replication factor, and can return or be repaired.

@@ -89,7 +89,12 @@ struct PartitionPlan {
     let onlyReorders =
       self.reason == .reassignmentStarted && !self.partition.isReassigning && self.addingReplicas.isEmpty && self.removingReplicas.isEmpty
     let before = self.isReassigning ? self.partition.inSyncReplicas + self.partition.eligibleLeaderReplicas : []
-    if self.completesReassignment(alsoCurrent: before) || onlyReorders { change.reason = .reassignmentCompleted }
+    // A move that ends because a target was dropped has not brought what was asked for.
+    let dropsTarget: Bool =
+      self.reason != .reassignmentStarted && !self.partition.addingReplicas.allSatisfy(self.assignedReplicas.contains)
+    if self.completesReassignment(alsoCurrent: before) || onlyReorders {
+      change.reason = dropsTarget ? .reassignmentCancelled : .reassignmentCompleted
+    }
     self.inSyncReplicas.removeAll { !self.assignedReplicas.contains($0) }
     self.planSuspects()
     self.followFeatureSwitch()

@@ -55,6 +55,18 @@ struct ReplicaComparison {
     return isAmbiguous || self.ends.contains { self.knowsCommit($0, missingFrom: best) } ? nil : best.replica
   }
 
+  /// Where `leader` has to start its log, so that what the former members have deleted stays deleted. Zero if it does already.
+  func logStart(for leader: NodeID) -> Offset {
+    guard let own = self.ends.first(where: { $0.replica == leader }), !mutates(self.state.mutant, .revivesDeletedRecords) else {
+      return .zero
+    }
+    // A resync reuses offsets, and a member may not have applied it yet.
+    let members: [LogEnd] = self.ends.filter { self.partition.formerMembers.contains($0.replica) && $0.leaderEpoch >= self.resyncEpoch }
+    let pending: Offset = self.partition.uncleanLeaderEpoch > self.resyncEpoch ? self.partition.electedLogStart : .zero
+    let start: Offset = min(members.map(\.startOffset).reduce(pending, max), own.endOffset)
+    return start > own.startOffset ? start : .zero
+  }
+
   /// The choice of an unclean election. Only an operator can choose a copy that a reassignment has not finished.
   var longest: NodeID? {
     let mayBeUnfinished: Bool = self.request.isForced || mutates(self.state.mutant, .electsUnfinishedCopy)
@@ -143,7 +155,8 @@ extension ControllerMachine {
 
   func hasStartingReplica(_ partition: PartitionImage) -> Bool {
     partition.assignedReplicas.contains { node in
-      self.image.broker(node).map { $0.isFenced && !$0.isInControlledShutdown && self.sessions.isLive(node, $0.epoch) } ?? false
+      guard let broker = self.image.broker(node), self.sessions.shutdownEpochs[node] != broker.epoch else { return false }
+      return broker.isFenced && !broker.isInControlledShutdown && self.sessions.isLive(node, broker.epoch)
     }
   }
 }

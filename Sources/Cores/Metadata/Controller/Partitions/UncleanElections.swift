@@ -37,6 +37,8 @@ public struct UncleanElections: Sendable, Equatable {
     public var committedEpoch: LeaderEpoch
     /// Where its latest leader epochs end. Empty from earlier releases.
     public var epochEnds: [LeaderEpoch: Offset] = [:]
+    /// Zero from earlier releases.
+    public var startOffset: Offset = .zero
     public init(
       _ replica: NodeID, leaderEpoch: LeaderEpoch, endOffset: Offset, highWatermark: Offset = .zero, committedEpoch: LeaderEpoch = .unknown
     ) {
@@ -199,7 +201,8 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
       if let chosen = comparison.longest { plan.election = .unclean(chosen) }
     }
     // Somebody may have come who can lead without loss.
-    guard let change = plan.change(), let leader = change.leader, leader != .none else { throw ApiError(.eligibleLeadersNotAvailable) }
+    guard var change = plan.change(), let leader = change.leader, leader != .none else { throw ApiError(.eligibleLeadersNotAvailable) }
+    if plan.election == .mostComplete(leader) { change.electedLogStart = comparison.logStart(for: leader) }
     return Decision([.partitionChange(self.partition, change)], leader)
   }
 }

@@ -25,6 +25,8 @@ struct MirrorTruncation: Sendable {
   /// Runs under the lock, for every registration. Returns whether it names this replica, which has to truncate before it leads.
   func defers(_ registration: inout PartitionRegistration, _ standings: () -> [BrokerStanding], _ state: inout Partition.State) -> Bool {
     guard let epoch = state.settings.mirroring?.truncationEpochs[self.partition.key.partition] else { return false }
+    // A resync after the election reuses offsets.
+    if epoch >= registration.uncleanLeaderEpoch { registration.electedLogStart = .zero }
     registration.uncleanLeaderEpoch = max(registration.uncleanLeaderEpoch, epoch)
     state.mirror.election = nil
     guard registration.leader == self.partition.node, self.offset(&state) != nil else { return false }

@@ -13,6 +13,12 @@ import Wire
 typealias ShareStateReply = @Sendable (ShareStateResult) -> Void
 
 extension ShareStateMachine: CoordinatorMachine {
+  /// Nothing here expires.
+  var clockLead: Duration? {
+    get { nil }
+    set { _ = newValue }
+  }
+
   mutating func replay(key: ByteBuffer, value: ByteBuffer?, writtenAt time: Timestamp, producer: ProducerID?) throws(WireError) {
     if let record = try ShareStateRecord(key: key, value: value) { self.replay(record) }
   }

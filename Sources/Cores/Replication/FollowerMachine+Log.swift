@@ -89,6 +89,7 @@ extension FollowerMachine {
     if answer.records == nil { self.lastWait = nil }
     self.leaderLogStartOffset = max(.zero, answer.logStartOffset)
     if let divergence = answer.divergence { return self.cut(divergence, into: &effects) }
+    if answer.records != nil { self.tombstones.noteSource(answer.compaction) }
     if let marks = answer.compaction, self.mutant != .resumesAfterMissedTombstones,
       self.tombstones.mustCopyAgain(self.log, under: marks, leaderHighWatermark: answer.highWatermark)
     {

@@ -199,6 +199,7 @@ public struct FollowerMachine: Sendable {
     case .truncated(let endOffset, let lastEpoch): self.truncate(to: endOffset, lastEpoch, into: &effects)
     case .restarted(let offset): self.restart(at: offset, logStartOffset: offset, .unknown, into: &effects)
     case .skippedRemoteLog(let offsets, let lastEpoch):
+      self.tombstones.noteSkippedRemoteLog()
       self.restart(at: offsets.upperBound, logStartOffset: offsets.lowerBound, lastEpoch, into: &effects)
     case .flushBegan: self.flushIsRequested = false
     case .flushed(let offset): self.flush(upTo: offset, into: &effects)

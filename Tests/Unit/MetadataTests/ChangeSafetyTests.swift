@@ -189,12 +189,25 @@ struct ChangeSafetyTests {
     #expect(try lax.reassign(nil) == nil)
   }
 
+  @Test func anUnfinishedCopyOutlastsTheLastFormerMember() throws {
+    var cluster = try Cluster(replicas: [1, 4], minInSync: 1)
+    try cluster.fence(4)
+    #expect(try cluster.reassign([2, 3]) == nil)
+    try cluster.fence(3, 1)
+    try cluster.harness.run(UnregisterBroker(nodeID: NodeID(1)))
+    try cluster.harness.run(GiveUpReassignmentTargets(nodes(3)))
+    #expect(cluster.partition.isReplica(NodeID(2)))
+  }
+
   @Test func anOfflinePartitionKeepsItsUnfinishedCopies() throws {
     var cluster = try Cluster(replicas: [1], minInSync: 1)
     #expect(try cluster.reassign([2, 3]) == nil)
     try cluster.fence(3, 1)
     #expect(try cluster.reassign([4]) == .invalidReplicaAssignment)
+    #expect(try cluster.reassign(nil) == .invalidReplicaAssignment)
     try cluster.harness.run(GiveUpReassignmentTargets(nodes(3)))
+    try cluster.fence(2)
+    try cluster.harness.run(GiveUpReassignmentTargets(nodes(2, 3)))
     #expect(cluster.partition.addingReplicas == nodes(2, 3))
     try cluster.harness.run(UnregisterBroker(nodeID: NodeID(3)))
     #expect(cluster.partition.isReplica(NodeID(2)) && cluster.partition.isReplica(NodeID(1)))

@@ -163,6 +163,24 @@ struct ChangingSettingsTests {
     #expect(follower.restarts(compactedEnd: 80, removedEnd: 51) == true)
   }
 
+  @Test func aCopyStartsAgainIfALessCompactedLeaderGaveItRecords() {
+    var follower = Follower(nil, end: 0)
+    #expect(follower.restarts(compactedEnd: 50, removedEnd: 20) == false)
+    _ = follower.does(.appended(endOffset: Offset(5), lastEpoch: LeaderEpoch(5)))
+    #expect(follower.hears { $0.records = .init(baseOffset: Offset(5), endOffset: Offset(9)) }.contains(.append))
+    _ = follower.does(.appended(endOffset: Offset(9), lastEpoch: LeaderEpoch(5)))
+    #expect(follower.restarts(compactedEnd: 50, removedEnd: 20) == true)
+  }
+
+  @Test func aCopyThatSkippedTheRemoteLogIsNew() {
+    var rule = MissedTombstoneRule()
+    let log = LogPositions(logStartOffset: .zero, logEndOffset: Offset(37), flushedOffset: Offset(37), highWatermark: Offset(37))
+    let marks = CompactionMarks(compactedEnd: Offset(62), removedTombstonesEnd: Offset(62))
+    rule.noteSkippedRemoteLog()
+    rule.noteSource(marks)
+    #expect(rule.mustCopyAgain(log, under: marks, leaderHighWatermark: Offset(100)) == false)
+  }
+
   // MARK: Deleting
 
   private static func time(

@@ -157,6 +157,8 @@ struct ReplicaRepairer: Sendable {
         disks[node]?.contains { $0.directory == plan.partition.directory(of: node) && $0.room(upTo: percent) < 0 } == true
       }
       let isBack: Bool = plan.partition.repairReason == .deadBrokerRepair && plan.original.allSatisfy(plan.inSyncReplicas.contains)
+      // While nobody leads, the unfinished copy may be all that is left.
+      guard plan.partition.hasLeader else { return nil }
       guard isBack || !full.isEmpty, !plan.addingReplicas.contains(where: plan.holders.contains), plan.revert() else { return nil }
       if self.avoided.count >= Self.avoidedMax { self.avoided = [:] }
       if !full.isEmpty { self.avoided[id] = Set(self.avoided[id, default: []] + full).sorted() }

@@ -95,7 +95,14 @@ public struct AlterPartitionReassignments: RetriableRequest {
     }
     // A replica that leads now would go: somebody has to be there whose log can be the longest.
     let leavesNobody = plan.partition.hasLeader && !plan.original.contains(where: plan.mayLead)
-    if plan.revert() || (allowsUnclean && !leavesNobody) { return }
+    let survivor: NodeID? = plan.partition.hasLeader || allowsUnclean ? nil : plan.addingReplicas.first(where: plan.mayLead)
+    if plan.revert() || (allowsUnclean && !leavesNobody) {
+      guard let survivor else { return }
+      throw ApiError(
+        .invalidReplicaAssignment,
+        "The reassignment cannot be cancelled: the partition has no leader, and the copy on broker \(survivor) may be all that is left "
+          + "of it. Start an original replica first.")
+    }
     throw ApiError(
       .invalidReplicaAssignment,
       "The reassignment cannot be cancelled: no original replica is in the ISR, and unclean.leader.election.enable is false.")
@@ -214,8 +221,8 @@ extension PartitionPlan {
   mutating func giveUp(_ gone: [NodeID]) {
     let gone: [NodeID] = gone.filter { !self.holders.contains($0) || mutates(self.mutant, .revertDropsCopies) }
     if self.addingReplicas.contains(where: { gone.contains($0) }) {
-      // While nobody leads, the unfinished copy of another target may be all that is left.
-      if !self.partition.hasLeader, !self.addingReplicas.allSatisfy(gone.contains), !self.partition.formerMembers.isEmpty {
+      // While nobody leads, the unfinished copy of any target may be all that is left. Only an unregistered broker's is given up.
+      if !self.partition.hasLeader, self.uncleanReplica == nil || !self.addingReplicas.allSatisfy(gone.contains) {
         if self.uncleanReplica != nil { self.dropTargets(gone) }
         return
       }

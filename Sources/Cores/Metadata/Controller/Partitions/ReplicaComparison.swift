@@ -71,7 +71,10 @@ struct ReplicaComparison {
   var longest: NodeID? {
     let mayBeUnfinished: Bool = self.request.isForced || mutates(self.state.mutant, .electsUnfinishedCopy)
     let candidates: [LogEnd] = self.ends.filter { mayBeUnfinished || !self.partition.isUnfinishedCopy($0.replica) }
-    return (mutates(self.state.mutant, .uncleanTakesTheFirst) ? candidates.first : Self.best(candidates))?.replica
+    if mutates(self.state.mutant, .uncleanTakesTheFirst) { return candidates.first?.replica }
+    guard let best = Self.best(candidates) else { return nil }
+    // Electing a shorter log would cut that copy.
+    return self.ends.contains { ($0.leaderEpoch, $0.endOffset) > (best.leaderEpoch, best.endOffset) } ? nil : best.replica
   }
 
   /// Of equal logs, the first.

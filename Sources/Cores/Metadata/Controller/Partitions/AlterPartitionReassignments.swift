@@ -95,13 +95,13 @@ public struct AlterPartitionReassignments: RetriableRequest {
     }
     // A replica that leads now would go: somebody has to be there whose log can be the longest.
     let leavesNobody = plan.partition.hasLeader && !plan.original.contains(where: plan.mayLead)
-    let survivor: NodeID? = plan.partition.hasLeader || allowsUnclean ? nil : plan.addingReplicas.first(where: plan.mayLead)
+    let survivor: NodeID? = plan.partition.hasLeader ? nil : plan.addingReplicas.first(where: plan.mayLead)
     if plan.revert() || (allowsUnclean && !leavesNobody) {
       guard let survivor else { return }
       throw ApiError(
         .invalidReplicaAssignment,
         "The reassignment cannot be cancelled: the partition has no leader, and the copy on broker \(survivor) may be all that is left "
-          + "of it. Start an original replica first.")
+          + "of it. Wait until it has a leader, or elect one.")
     }
     throw ApiError(
       .invalidReplicaAssignment,

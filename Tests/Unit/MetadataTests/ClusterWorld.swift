@@ -178,9 +178,10 @@ struct ClusterWorld {
         } else {
           let replica = broker.replicas[partition] ?? Replica()
           let committed = zip(replica.log, self.committed[partition] ?? []).prefix { $0 == $1 }.count
-          let end = UncleanElections.LogEnd(
+          var end = UncleanElections.LogEnd(
             id, leaderEpoch: LeaderEpoch(replica.epochs.last ?? -1), endOffset: Offset(Int64(replica.log.count)),
             highWatermark: Offset(Int64(committed)), committedEpoch: LeaderEpoch(committed > 0 ? replica.epochs[committed - 1] : -1))
+          for (index, written) in replica.epochs.enumerated() { end.epochEnds[LeaderEpoch(written)] = Offset(Int64(index + 1)) }
           self.elections.handle(.answered(partition, epoch, end), now: self.now, into: &more)
         }
         self.carryOut(more)

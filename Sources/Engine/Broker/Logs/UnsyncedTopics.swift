@@ -35,6 +35,8 @@ final class UnsyncedTopics: Sendable {
 
   /// What the last process left. Nil stands for all topics.
   let atStartup: [KafkaUUID]?
+  /// What the registration names. Without a file, the controller goes by the present policies, as it does for an earlier release.
+  let reported: [KafkaUUID]?
   private let node: NodeContext
   private let cache: MetadataCache
   private let store: LogDirectory
@@ -51,18 +53,17 @@ final class UnsyncedTopics: Sendable {
     self.store = store
     self.background = background
     self.isInUse = node.config.topicDefaults.flushPolicy == .fsync
-    self.atStartup = Self.read(store.path + "/" + LogDirectoryFile.unsyncedTopics, on: node.environment.disk)
+    (self.atStartup, self.reported) = Self.read(store.path + "/" + LogDirectoryFile.unsyncedTopics, on: node.environment.disk)
     // A process that was killed may not have synced the file's name.
     self.state = Mutex(State(stored: [], wanted: Set(self.atStartup ?? [])))
   }
 
-  private static func read(_ path: String, on disk: any DiskPort) -> [KafkaUUID]? {
+  private static func read(_ path: String, on disk: any DiskPort) -> (listed: [KafkaUUID]?, reported: [KafkaUUID]?) {
     let text: String?
-    do throws(DiskError) { text = try SmallFile.readText(path, on: disk) } catch { return nil }
-    // An earlier release wrote no such file, whatever it left unsynced.
-    guard let lines: [Substring] = text?.split(whereSeparator: \.isNewline) else { return nil }
+    do throws(DiskError) { text = try SmallFile.readText(path, on: disk) } catch { return (nil, nil) }
+    guard let lines: [Substring] = text?.split(whereSeparator: \.isNewline) else { return (nil, []) }
     let topics: [KafkaUUID] = lines.compactMap { KafkaUUID(String($0)) }
-    return topics.count == lines.count ? topics : nil
+    return topics.count == lines.count ? (topics, topics) : (nil, nil)
   }
 
   /// Makes a partition sync its records until the file has its topic. Runs under the partition lock.

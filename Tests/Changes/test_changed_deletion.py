@@ -1,5 +1,7 @@
 """No replica deletes records by a stale config or a wrong clock, and deleted records do not return."""
 
+import time
+
 import pytest
 
 import single_requests as requests
@@ -73,6 +75,22 @@ def test_the_clock_of_one_replica_jumps_ahead(brokers, wrong, key):
     give_time_to_delete(cluster, wrong)
     cluster.set_clock(cluster.nodes[wrong], 0)
     expect_deletion_only_when_due(cluster, key)
+
+
+@pytest.mark.long
+def test_the_clock_of_a_leader_that_sets_timestamps_jumps_back(brokers):
+    cluster = brokers(3)
+    set_all_clocks(cluster, 5)
+    configs = {"retention.ms": 2 * HOUR_MS, "message.timestamp.type": "LogAppendTime", **SMALL_SEGMENTS}
+    cluster.create_topic([1, 2, 3], configs, records=[])
+    # Each broker is told the new time in the response to a heartbeat.
+    time.sleep(2)
+    cluster.set_clock(cluster.nodes[LEADER], 0)
+    cluster.write(VERSIONS)
+    cluster.close_segment()
+    cluster.set_clock(cluster.nodes[LEADER], 5)
+    give_time_to_delete(cluster, LEADER)
+    expect_deletion_only_when_due(cluster, "retention.ms")
 
 
 @pytest.mark.long_except("cleanup.policy-delete")

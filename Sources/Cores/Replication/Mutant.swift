@@ -63,4 +63,6 @@ public enum Mutant: String, CaseIterable, Sendable {
   case deletesByStaleConfig
   /// A broker deletes records by its own wall clock alone.
   case deletesByOwnClock
+  /// A broker whose wall clock is behind takes timestamps from it.
+  case stampsByOwnClock
 }

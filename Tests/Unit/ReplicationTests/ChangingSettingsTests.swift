@@ -13,6 +13,7 @@ struct ChangingSettingsTests {
     .countsUnsyncedFollowers: Self.countsOnlySyncedRecords, .deletesWithoutElectable: Self.deletionWaitsForEligibleReplica,
     .reportsUnstoredLogStart: Self.reportsOnlyStoredLogStart, .resumesAfterMissedTombstones: Self.copiesAgainAfterMissedTombstones,
     .deletesByStaleConfig: Self.deletesOnlyWithCurrentConfigs, .deletesByOwnClock: Self.deletesByEarlierClock,
+    .stampsByOwnClock: Self.correctsAClockThatIsBehind,
   ]
 
   @Test(arguments: Mutant.allCases.filter { Self.promises[$0] != nil }) func promiseHolds(mutant: Mutant) throws {
@@ -197,8 +198,20 @@ struct ChangingSettingsTests {
     Self.time(mutant)?.earliest == Timestamp(5_000) && Self.time(mutant, applied: 6) == nil && Self.time(mutant, lease: .none) == nil
   }
 
+  private static func correctsAClockThatIsBehind(_ mutant: Mutant?) -> Bool {
+    var (permit, answer) = (DeletionPermit(), HeartbeatAnswer(isFenced: false))
+    permit.mutant = mutant
+    // Zero comes from a controller that has yet to hear another clock.
+    let times = [-1, 900, 9_900, 90_000, 0, -1].map { (peer: Int64) in
+      answer.peerClock = Timestamp(peer)
+      permit.note(answer, now: .origin)
+      return permit.timestamp(wallClock: Timestamp(5_000), now: .origin + .milliseconds(100)).rawValue
+    }
+    return times == [5_000, 5_000, 5_000, 90_100, 90_100, 5_000]
+  }
+
   private static func deletesByEarlierClock(_ mutant: Mutant?) -> Bool {
-    Self.time(mutant, peer: 900) == .init(earliest: Timestamp(1_000), spread: .seconds(4), ownLead: .seconds(4))
+    Self.time(mutant, peer: 900) == .init(earliest: Timestamp(1_000), spread: .seconds(4))
       && Self.time(mutant, peer: 8_900) == .init(earliest: Timestamp(5_000), spread: .seconds(4)) && Self.time(mutant, peer: 0) == nil
   }
 }

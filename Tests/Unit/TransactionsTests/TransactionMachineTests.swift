@@ -244,6 +244,17 @@ struct TransactionMachineTests {
     #expect(story.stored.keys.sorted() == ["t"] && story.events == [.expired(count: 1)])
   }
 
+  @Test("An id expires only when it is old enough by another clock too", arguments: [nil, Duration.seconds(30)])
+  func expirationByTwoClocks(lead: Duration?) throws {
+    let story = TransactionStory(TransactionSettings(idExpiration: .seconds(100), idExpirationCheckInterval: .seconds(10)))
+    story.machine.clockLead = lead
+    _ = try story.producer()
+    story.pass(.seconds(120))
+    #expect(story.stored.count == 1)
+    story.pass(.seconds(20))
+    #expect(story.stored.isEmpty == (lead != nil))
+  }
+
   @Test("A producer with an epoch for each transaction goes on after a timeout")
   func abortAfterTimeout() throws {
     let story = TransactionStory()

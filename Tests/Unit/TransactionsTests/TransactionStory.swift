@@ -5,7 +5,7 @@ import Transactions
 
 /// A coordinator with a clock that only moves when told to, its producers, and the partitions that it has told.
 final class TransactionStory {
-  private(set) var machine: TransactionMachine<Int>
+  var machine: TransactionMachine<Int>
   private(set) var now = Instant.origin + .seconds(1_000)
   private var time: Timestamp { Timestamp(self.now.nanoseconds / 1_000_000) }
   private var answers: [Int: TransactionAnswer] = [:]

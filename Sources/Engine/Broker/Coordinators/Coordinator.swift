@@ -172,7 +172,7 @@ final class Coordinator<Machine: CoordinatorMachine>: Sendable {
     // Without the lock, which leader changes need: this visits every group or transaction.
     var effects: [Machine.Effect] = []
     self.trade.prepare(&machine)
-    machine.begin(now: self.environment.now(), time: self.environment.wallClock(), into: &effects)
+    machine.begin(now: self.environment.now(), time: self.time, into: &effects)
     let aftermath = self.state.withLock { state -> Aftermath in
       guard state.isLeading, state.term == term, state.machine == nil else { return Aftermath() }
       self.trade.prepare(&machine)
@@ -232,7 +232,7 @@ final class Coordinator<Machine: CoordinatorMachine>: Sendable {
       }
       var effects: [Machine.Effect] = []
       self.noteWritable(mayWrite, &state)
-      turn(&state.machine!, self.environment.now(), self.environment.wallClock(), &effects)
+      turn(&state.machine!, self.environment.now(), self.time, &effects)
       return .success(self.carryOut(effects, &state, as: writer))
     }
     switch result {
@@ -268,8 +268,10 @@ final class Coordinator<Machine: CoordinatorMachine>: Sendable {
     if self.isLeading { self.environment.submit(to: self.loadingLane) { self.postpone(turn) } }
   }
 
+  private var time: Timestamp { self.partition.surroundings.lease.timestamp(self.environment) }
+
   private func run(_ turns: [Turn], _ state: inout State) -> Aftermath {
-    let (now, time) = (self.environment.now(), self.environment.wallClock())
+    let (now, time) = (self.environment.now(), self.time)
     var effects: [Machine.Effect] = []
     for turn in turns { turn(&state.machine!, now, time, &effects) }
     let aftermath = self.carryOut(effects, &state)
@@ -368,7 +370,7 @@ final class Coordinator<Machine: CoordinatorMachine>: Sendable {
   private func write(
     _ records: [(key: ByteBuffer, value: ByteBuffer?)], as writer: TransactionalWriter?
   ) -> (Result<Partition.WrittenEnd, ErrorCode.Refusal>, Partition.Effects) {
-    let time = self.environment.wallClock()
+    let time = self.time
     let compressor = RecordWorkspace().compressor
     var attributes = RecordBatchBuilder.Attributes()
     if let writer {
@@ -444,7 +446,8 @@ extension Coordinator: Expirable {
       self.noteWritable(true, &state)
       // The process or the machine stood still, and heartbeats may wait to be read.
       if now - armed > Self.sleepMin { state.machine?.writableAgain(now: now) }
-      state.machine?.clockLead = self.partition.surroundings.lease.deletionTime(self.environment)?.ownLead
+      let earliest: Timestamp? = self.partition.surroundings.lease.deletionTime(self.environment)?.earliest
+      state.machine?.clockLead = earliest.map { .milliseconds(max(0, self.time.rawValue - $0.rawValue)) }
       let postponed = state.postponed
       state.postponed = []
       return self.run(postponed + [{ machine, now, time, effects in machine.timerFired(now: now, time: time, into: &effects) }], &state)

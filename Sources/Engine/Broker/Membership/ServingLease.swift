@@ -1,5 +1,6 @@
 import Base
 import Environment
+import Model
 import Replication
 import Synchronization
 
@@ -22,6 +23,11 @@ public final class ServingLease: Sendable {
   /// The time by which retention and compaction may delete records now; nil if they may not.
   func deletionTime(_ environment: any Environment) -> DeletionPermit.Time? {
     self.permit.withLock { $0 }.time(wallClock: environment.wallClock(), now: environment.now(), lease: self.current)
+  }
+
+  /// The wall clock, unless it is far behind those of the other nodes.
+  func timestamp(_ environment: any Environment) -> Timestamp {
+    self.permit.withLock { $0 }.timestamp(wallClock: environment.wallClock(), now: environment.now())
   }
 
   func update(_ permit: DeletionPermit) { self.permit.withLock { $0 = permit } }

@@ -183,11 +183,13 @@ final class ProduceAppender: Sendable {
     guard case .bytes(let records)? = data.records else {
       return answer.fail(.invalidRecord, "The partition's records are empty: exactly one record batch is expected.")
     }
+    let now: Timestamp =
+      topic.validator.rules.timestampType == .logAppendTime
+      ? partition.surroundings.lease.timestamp(self.node.environment) : self.node.environment.wallClock()
     let batch: ValidatedBatch
     do throws(BatchRefusal) {
       batch = try self.workspaces.validate(with: topic.validator) { validator, workspace throws(BatchRefusal) in
-        let batch = try validator.validate(
-          records, produceVersion: context.version, now: self.node.environment.wallClock(), workspace: workspace, schemas: topic.schemas)
+        let batch = try validator.validate(records, produceVersion: context.version, now: now, workspace: workspace, schemas: topic.schemas)
         guard let compression = topic.compression else { return batch }
         return try validator.recompressed(batch, codec: compression.codec, level: compression.level, workspace: workspace)
       }

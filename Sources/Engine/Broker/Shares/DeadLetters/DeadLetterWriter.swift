@@ -39,7 +39,7 @@ final class DeadLetterWriter: Sendable {
         }
       }
       var batch: DeadLetterBatch = DeadLetterBatch(
-        group: group, source: log.topicPartition, time: self.node.environment.wallClock(),
+        group: group, source: log.topicPartition, time: log.surroundings.lease.timestamp(self.node.environment),
         byteCountMax: min(topic.config.maxMessageBytes, topic.config.segmentBytes), copiesRecords: config.copiesDeadLetters)
       let bytes: ByteBuffer = try batch.build(letters) { config.copiesDeadLetters ? try self.batch(at: $0, of: log) : nil }
       let partition: PartitionID = PartitionID(log.topicPartition.partition.rawValue % Int32(topic.slots.count))

@@ -1,5 +1,7 @@
 """No election loses an acknowledged record, although a setting or a registration changes during the failure."""
 
+import os
+
 import pytest
 
 import single_requests as requests
@@ -94,14 +96,24 @@ def test_the_minimum_is_raised_while_the_leader_has_late_metadata(brokers):
 
 
 @pytest.mark.long
-def test_the_flush_policy_becomes_fsync_after_a_power_loss(brokers):
+@pytest.mark.parametrize("release", [None, "FOURTH_RELEASE_BINARY"], ids=["current", "upgraded"])
+def test_the_flush_policy_becomes_fsync_after_a_power_loss(brokers, release):
+    if release and release not in os.environ:
+        pytest.skip(f"{release} is not set")
     cluster = brokers(4)
+    current = cluster.nodes[2].binary
+    if release:
+        cluster.stop(2)
+        (cluster.nodes[2].data / "apus-unsynced-topics").unlink()
+        cluster.nodes[2].binary = os.environ[release]
+        cluster.restart(2)
     create_topic_without_syncs(cluster)
     cluster.stop(3)
     cluster.write(NEW)
     cluster.lose_power(2)
     cluster.alter("flush.policy", "fsync")
     cluster.stop(1)
+    cluster.nodes[2].binary = current
 
     cluster.restart(2, 3)
     leader = cluster.elected_leader()

@@ -183,6 +183,19 @@ struct ChangeSafetyTests {
     }
   }
 
+  @Test func storedRecordsShowWhichTopicsWereNotSynced() {
+    let ids = (1...3).map { KafkaUUID(high: 1, low: $0) }
+    var history = FlushPolicyHistory(of: NodeID(1))
+    for (name, id) in zip(["a", "b", "c"], ids) { history.note(.topic(name: name, id: id)) }
+    for (name, policy) in [("a", "os"), ("a", "fsync"), ("b", "fsync")] {
+      history.note(.config(.topic(name), name: "flush.policy", value: policy))
+    }
+    history.note(.config(.broker(NodeID(2)), name: "flush.policy", value: "os"))
+    #expect(history.unsyncedTopics == [ids[0]])
+    history.note(.config(.defaultBroker, name: "flush.policy", value: "os"))
+    #expect(history.unsyncedTopics == nil)
+  }
+
   @Test func aCancellationKeepsTheMinimum() throws {
     var (strict, lax) = (try Self.halfMoved(nil, minInSync: 2), try Self.halfMoved(nil, minInSync: 1))
     #expect(try strict.reassign(nil) == .invalidReplicaAssignment)

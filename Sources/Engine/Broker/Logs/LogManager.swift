@@ -37,7 +37,8 @@ final class LogManager: Sendable {
     self.remover = LogRemover(node: node, directories: directories, background: background)
     self.format = LogFormatSwitch(node: node, directories: directories)
     self.rosters = DirectoryRosters(node: node, directories: directories, quorum: quorum)
-    self.unsyncedTopics = UnsyncedTopics(node: node, cache: cache, store: directories.metadata.store, background: background)
+    self.unsyncedTopics = UnsyncedTopics(
+      node: node, cache: cache, store: directories.metadata.store, quorum: quorum, background: background)
     self.strays = StrayLogs(node: node, directories: directories)
   }
 

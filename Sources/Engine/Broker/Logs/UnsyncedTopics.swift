@@ -1,5 +1,6 @@
 import Base
 import ConfigCore
+import Controller
 import Environment
 import LogCore
 import Metadata
@@ -35,8 +36,6 @@ final class UnsyncedTopics: Sendable {
 
   /// What the last process left. Nil stands for all topics.
   let atStartup: [KafkaUUID]?
-  /// What the registration names. Without a file, the controller goes by the present policies, as it does for an earlier release.
-  let reported: [KafkaUUID]?
   private let node: NodeContext
   private let cache: MetadataCache
   private let store: LogDirectory
@@ -45,25 +44,37 @@ final class UnsyncedTopics: Sendable {
   private let isInUse: Bool
   private let state: Mutex<State>
   private let writing: Mutex<Void> = Mutex(())
-  private let hasWritten: Atomic<Bool> = Atomic(false)
+  /// The file is missing or unreadable, or stands for all topics.
+  private let needsFirstWrite: Atomic<Bool>
 
-  init(node: NodeContext, cache: MetadataCache, store: LogDirectory, background: BackgroundWork) {
+  /// Blocks.
+  init(node: NodeContext, cache: MetadataCache, store: LogDirectory, quorum: RaftDriver, background: BackgroundWork) {
     self.node = node
     self.cache = cache
     self.store = store
     self.background = background
     self.isInUse = node.config.topicDefaults.flushPolicy == .fsync
-    (self.atStartup, self.reported) = Self.read(store.path + "/" + LogDirectoryFile.unsyncedTopics, on: node.environment.disk)
+    let (topics, isStored): ([KafkaUUID]?, Bool) = Self.read(in: store, of: node, quorum: quorum)
+    self.atStartup = topics
+    self.needsFirstWrite = Atomic(topics == nil || !isStored)
     // A process that was killed may not have synced the file's name.
-    self.state = Mutex(State(stored: [], wanted: Set(self.atStartup ?? [])))
+    self.state = Mutex(State(stored: [], wanted: Set(topics ?? [])))
+    // A snapshot from the quorum may replace the records that this was taken from.
+    if !isStored, topics != [] { _ = self.write { _ in topics.map(Set.init) } }
   }
 
-  private static func read(_ path: String, on disk: any DiskPort) -> (listed: [KafkaUUID]?, reported: [KafkaUUID]?) {
-    let text: String?
-    do throws(DiskError) { text = try SmallFile.readText(path, on: disk) } catch { return (nil, nil) }
-    guard let lines: [Substring] = text?.split(whereSeparator: \.isNewline) else { return (nil, []) }
-    let topics: [KafkaUUID] = lines.compactMap { KafkaUUID(String($0)) }
-    return topics.count == lines.count ? (topics, topics) : (nil, nil)
+  private static func read(in store: LogDirectory, of node: NodeContext, quorum: RaftDriver) -> (topics: [KafkaUUID]?, isStored: Bool) {
+    do {
+      guard let text: String = try SmallFile.readText(store.path + "/" + LogDirectoryFile.unsyncedTopics, on: node.environment.disk) else {
+        // An earlier release kept no list.
+        var history: FlushPolicyHistory = FlushPolicyHistory(of: node.config.nodeID)
+        if !store.wasClosedCleanly { try StoredMetadata(quorum).read { history.note($0) } }
+        return (history.unsyncedTopics, false)
+      }
+      let lines: [Substring] = text.split(whereSeparator: \.isNewline)
+      let topics: [KafkaUUID] = lines.compactMap { KafkaUUID(String($0)) }
+      return (topics.count == lines.count ? topics : nil, true)
+    } catch { return (nil, true) }
   }
 
   /// Makes a partition sync its records until the file has its topic. Runs under the partition lock.
@@ -80,10 +91,15 @@ final class UnsyncedTopics: Sendable {
     if !self.want(topic) { _ = self.write { $0.stored?.union($0.wanted) } }
   }
 
+  /// Replaces a file that is missing, or that would make every replica a suspect after a crash. Blocks: once the logs are loaded.
+  func replaceIfNeeded() {
+    if self.atStartup == nil || self.needsFirstWrite.load(ordering: .relaxed) { self.prune() }
+  }
+
   /// Removes the topics whose partitions have synced all that they counted. Blocks: on the background lane, once the logs are loaded.
   func prune() {
     let (stored, wanted): (Set<KafkaUUID>?, Set<KafkaUUID>) = self.state.withLock { ($0.stored, exchange(&$0.wanted, with: [])) }
-    let isInherited: Bool = self.atStartup == nil && !self.hasWritten.load(ordering: .relaxed)
+    let isInherited: Bool = self.needsFirstWrite.load(ordering: .relaxed)
     guard self.isInUse, stored != [] || !wanted.isEmpty || isInherited else { return }
     let catalog: Catalog = self.cache.catalog
     let candidates: [KafkaUUID] = stored.map { Array($0.union(wanted)).ordered() } ?? catalog.image.topicsByName.map(\.id)
@@ -154,7 +170,7 @@ final class UnsyncedTopics: Sendable {
         self.node.events.record(.checkpointFailed(logDirectory: self.store.path, cause: .disk(error)))
         return false
       }
-      self.hasWritten.store(true, ordering: .relaxed)
+      self.needsFirstWrite.store(false, ordering: .relaxed)
       self.state.withLock { $0.stored = topics }
       return true
     }

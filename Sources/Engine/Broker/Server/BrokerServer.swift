@@ -32,7 +32,7 @@ final class BrokerServer: Sendable {
     shared: SharedServer, channel: QuorumChannel, lease: ServingLease, endpoints: [Listener], addressHost: (any AddressHost)?, seed: UInt64
   ) {
     let (node, cache, logs) = (shared.node, shared.cache, shared.logs)
-    let membership = Self.membership(node, logs.directories, logs.unsyncedTopics.reported, channel, lease, endpoints)
+    let membership = Self.membership(node, logs.directories, logs.unsyncedTopics.atStartup, channel, lease, endpoints)
     let directoryAssignments = DirectoryAssignments(node: node.config.nodeID, environment: node.environment, channel: channel) {
       membership.epoch
     }
@@ -176,8 +176,7 @@ final class BrokerServer: Sendable {
         if let error { return failed(error) }
         // The next checkpoint repeats a write that fails, and reports it.
         for directory in self.logs.directories.forPartitions { try? directory.store.writeLoweredHighWatermarks() }
-        // Replaces a file that is missing, or that would make every replica a suspect after a crash.
-        if self.logs.unsyncedTopics.atStartup == nil { self.logs.unsyncedTopics.prune() }
+        self.logs.unsyncedTopics.replaceIfNeeded()
         // Before the broker serves: every earlier copy of a directory is then known to be old, and no lost replica can be elected.
         self.advanceGenerations { self.membership.tell(.partitionsLoaded) }
       })

@@ -59,6 +59,13 @@ import VirtualWorld
 
   private let offsets: [Int64] = Array(0..<5) + Array(13..<20)
 
+  @Test func aGapMayHaveHeldATombstone() throws {
+    var node = try self.conflict()
+    try self.restore(on: node.disk)
+    _ = try self.batches(&node)
+    #expect(node.logs[0].compactionMarks?.removedTombstonesEnd == Offset(14))
+  }
+
   @Test(arguments: [false, true])
   func aCrashAtAnyPointLosesNoRecordAndStartsNoEmptyLog(isForeign: Bool) throws {
     var count = 0

@@ -49,8 +49,9 @@ extension Partition {
     case .follower:
       let highWatermark = state.highWatermark
       self.handle(.stopped(.notLeaderOrFollower), &state, &effects)
+      let start: Offset = min(registration.electedLogStart, state.log.logEndOffset)
       // This fails only for a log that is offline, which serves nothing.
-      try? state.log.advanceLogStart(to: min(registration.electedLogStart, state.log.logEndOffset))
+      if start > state.log.logStartOffset { try? LogStartRecorder(self).advance(to: start, &state) }
       var leader = Machine(
         node: self.node, registration: registration, settings: state.settings.leader, log: state.positions(highWatermark: highWatermark),
         standings: standings(), now: self.environment.now())

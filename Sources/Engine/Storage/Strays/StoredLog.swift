@@ -15,6 +15,8 @@ public struct StoredLog: Sendable {
   /// Of the intact batches, as in plain segments.
   public private(set) var batchByteCount: Int64 = 0
   public private(set) var latestEpoch: LeaderEpoch = .unknown
+  /// Below this offset, some offsets have no record, as after compaction.
+  private(set) var gapsEnd: Offset = .zero
   public private(set) var isDamaged: Bool = false
   public private(set) var hasUnrelatedFiles: Bool = false
 
@@ -27,13 +29,18 @@ public struct StoredLog: Sendable {
       if entry.kind == .file { self.storedByteCount += (try? disk.byteCount(of: path + "/" + entry.name)) ?? 0 }
     }
     while let header = try batches.next()?.header {
+      let expected: Offset = self.startOffset == nil ? batches.segments.first?.baseOffset ?? .zero : self.endOffset
+      if expected + Int64(header.recordCount) < header.nextOffset { self.gapsEnd = header.nextOffset }
       self.startOffset = self.startOffset ?? header.baseOffset
       self.endOffset = header.nextOffset
       self.latestEpoch = max(self.latestEpoch, header.partitionLeaderEpoch)
       self.batchByteCount += Int64(header.totalByteCount)
       if !header.attributes.isControl { self.recordCount += Int64(header.recordCount) }
     }
-    self.endOffset = max(self.endOffset, batches.segments.last?.baseOffset ?? .zero)
+    if let last: Offset = batches.segments.last?.baseOffset, last > self.endOffset {
+      if batches.segments.count > 1 { self.gapsEnd = last }
+      self.endOffset = last
+    }
     self.isDamaged = batches.hasSkippedDamage
   }
 

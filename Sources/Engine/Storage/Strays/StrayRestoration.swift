@@ -76,7 +76,7 @@ public struct StrayRestoration {
       for each in homes {
         if let path = try self.setAside(target.partition, in: each, generator: &generator) { outcome.newStrays.append(path) }
       }
-      try self.install(source, as: target.partition, in: home)
+      try self.install(source, as: target.partition, in: home, gapsEnd: stray.gapsEnd)
       for each in self.stores { try Self.mark(target.partition, isUnfinished: false, in: each) }
       try self.recover(target, in: home, forgetsProducers: isForeign, now: now, &outcome)
     } catch {
@@ -130,8 +130,10 @@ public struct StrayRestoration {
   }
 
   /// The checkpoints come first: those of the replaced log would hide records, or vouch for indexes that nobody has checked.
-  private func install(_ source: String, as partition: TopicPartition, in store: LogDirectory) throws(StorageError) {
+  private func install(_ source: String, as partition: TopicPartition, in store: LogDirectory, gapsEnd: Offset) throws(StorageError) {
     try store.checkpoints.forget(partition, writes: false)
+    // Any record that the stray lacks may have been a tombstone.
+    if gapsEnd > .zero { store.checkpoints.noteRemovedTombstones(below: gapsEnd, in: partition) }
     store.checkpoints.setRecoveryPoint(.zero, of: partition)
     store.checkpoints.expectGaps(below: CheckpointStore.unknownGapsEnd, in: partition)
     try store.checkpoints.write()

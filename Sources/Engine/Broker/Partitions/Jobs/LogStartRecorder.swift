@@ -5,7 +5,8 @@ import Replication
 import Storage
 import Synchronization
 
-/// Stores a follower's log start offset. The follower reports only a stored one, so deleted records do not return after a crash.
+/// Stores a log start offset that came from another replica. A follower reports only a stored one, so deleted records do not return after
+/// a crash.
 struct LogStartRecorder: Sendable {
   /// Stored in `Partition.State`, under the partition lock.
   struct State: Sendable {

@@ -85,6 +85,10 @@ REGRESSIONS = [
     (9320730, "--seconds 75 --load varied --faults all --conditions floating-addresses,retention,security,tiered-storage"),
     # The checker held a topic with its own leader.racks to the cluster's.
     (9321006, "--seconds 75 --load varied --faults all --conditions racks,security,silent-host,tiered-storage"),
+    # An unregistered broker returned and took its floating address while another broker's command still moved it.
+    (9334546, "--nodes 3 --seconds 30 --roles separate --faults all --load mixed --conditions changes,floating-addresses,tiered-storage"),
+    # `ChangeCheck` judged by an outdated ELR: all nodes lost power before it saw the image in which the ISR grew.
+    (9334978, "--nodes 5 --seconds 36 --faults all --load mixed --conditions changes,log-dirs,racks,retention,share-groups,tiered-storage"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = [
@@ -93,10 +97,6 @@ UNFIXED = [
     (9330465, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,share-groups"),
     # With round trips of 199 ms, brokers need more than a session to reach a new controller. It fences them, and they must rejoin the ISRs.
     (9400158, "--nodes 3 --seconds 26 --roles separate --faults all --load varied --conditions slow-network"),
-    # An unregistered broker returns and takes its floating address while another broker's command still moves it.
-    (9334546, "--nodes 3 --seconds 30 --roles separate --faults all --load mixed --conditions changes,floating-addresses,tiered-storage"),
-    # `ChangeCheck` judges by an outdated ELR: all nodes lost power before it saw the image in which the ISR grew.
-    (9334978, "--nodes 5 --seconds 36 --faults all --load mixed --conditions changes,log-dirs,racks,retention,share-groups,tiered-storage"),
 ]
 
 

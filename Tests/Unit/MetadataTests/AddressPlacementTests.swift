@@ -66,6 +66,15 @@ struct AddressPlacementTests {
 
   @Test func itOutlivesAnHeirAndReturnsBeforeItsOwnerIsUnfenced() throws { #expect(try Self.places(nil) == Self.expected) }
 
+  @Test func anOwnerThatWasUnregisteredWaitsForItsHeirToo() throws {
+    var cluster = try Cluster()
+    cluster.harness.outlive(2, 3, 4)
+    try cluster.harness.fence(1)
+    try cluster.harness.run(UnregisterBroker(nodeID: NodeID(1)))
+    try cluster.register(1, "10.0.0.1/24", incarnation: 2)
+    #expect(try [1, 4, 1, 1].map { try cluster.beat($0) } == ["4 releasing", "1 assigned", "1 held", "1 held, unfenced"])
+  }
+
   @Test func aStoppingBrokerKeepsItForASession() throws {
     var cluster = try Cluster()
     try cluster.beat(1, stops: true)

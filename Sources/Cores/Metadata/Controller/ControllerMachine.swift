@@ -23,6 +23,8 @@ public struct ControllerMachine: Sendable {
   /// No config record comes after this offset.
   public private(set) var configOffset: Offset
   private(set) var deletedTopics: DeletedTopicNames
+  /// The floating addresses of unregistered brokers that an heir held, by owner. The heir's command may still be moving one.
+  private(set) var orphanedAddresses: [NodeID: AddressPlacement] = [:]
   /// The partitions whose current leader was chosen by load. `BalanceLeaders` leaves them alone in that mode.
   private(set) var placedByLoad: PartitionSet = []
   public var mutant: ControllerMutant? {
@@ -56,6 +58,9 @@ public struct ControllerMachine: Sendable {
     {
       self.catchUpOffsets[old] = offset
     }
+    if case .unregisterBroker(let id, _) = change, let placement = self.image.broker(id)?.floating, placement.holder != id {
+      self.orphanedAddresses[id] = placement
+    }
     try self.image.apply(change, at: offset, into: &delta)
     if let removed {
       self.index.remove(removed)
@@ -77,6 +82,7 @@ public struct ControllerMachine: Sendable {
     switch change {
     case .registerBroker(let registration):
       self.catchUpOffsets[registration.nodeID] = offset
+      self.orphanedAddresses[registration.nodeID] = nil
       if !registration.isInControlledShutdown { self.shutdownOffsets[registration.nodeID] = nil }
       self.sessions.registered(registration)
     case .unregisterBroker(let id, _):

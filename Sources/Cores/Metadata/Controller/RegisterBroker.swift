@@ -62,6 +62,9 @@ public struct RegisterBroker: ControllerRequest {
       // An heir keeps it while this broker loads its logs.
       let isKept: Bool = existing?.floating?.address == address && (isSameIncarnation || existing?.floating?.holder != self.nodeID)
       registration.floating = isKept ? existing?.floating : AddressPlacement(address, holder: self.nodeID, version: nextOffset.rawValue)
+      if let old = state.orphanedAddresses[self.nodeID], old.address == address, state.image.broker(old.holder)?.isFenced == false {
+        registration.floating = AddressPlacement(address, holder: old.holder, version: nextOffset.rawValue, phase: .releasing)
+      }
     }
     if registration.isKafka { try state.image.checkKafkaMayRegister() }
     if let existing, isSameIncarnation {

@@ -43,8 +43,8 @@ extension ClusterWorld {
       isWrong(
         !partition.hasLeader && !self.isCutOff && partition.eligibleLeaderReplicas == partition.lastKnownEligibleLeaderReplicas
           && eligible.count == 1 && self.image.isActive(partition.eligibleLeaderReplicas[0]) && eligible.isDisjoint(with: self.unelected)
-          && partition.suspectReplicas.isEmpty && !self.harness.machine.hasStartingReplica(partition)
-          && !self.harness.machine.canCompareLogs(partition),
+          && partition.suspectReplicas.isEmpty && !ComparisonRule(self.harness.machine).hasStartingReplica(partition)
+          && !ComparisonRule(self.harness.machine).canCompare(partition),
         "its last leader is back, nobody else could have anything, and no election is due"),
     ]
     for wrong in wrongs.compactMap({ $0 }) { self.fail(wrong) }

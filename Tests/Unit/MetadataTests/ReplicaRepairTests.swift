@@ -94,6 +94,17 @@ import Testing
     #expect(world[id].addingReplicas == nodes(4))
   }
 
+  @Test func anOfflinePartitionKeepsTheCopyThatFillsItsTarget() throws {
+    var world = try RackWorld("abaa")
+    let id = try world.add([1, 2])
+    try world.fence(1)
+    world.pass(12)
+    try world.fence(2)
+    world.fill(3, 90)
+    world.pass(1)
+    #expect(!world[id].hasLeader && world[id].addingReplicas == nodes(3))
+  }
+
   @Test func aRepairNeverStopsWrites() throws {
     var world = try RackWorld("aab")
     let (strict, plain) = try (world.add([1, 2], minInSync: 3), world.add([1, 2]))

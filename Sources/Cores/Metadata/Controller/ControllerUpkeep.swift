@@ -139,7 +139,8 @@ public struct ControllerUpkeep: Sendable {
       let hasMore = isFull || visited.count == visitsMax
       self.askedUpTo = isFull ? questions.last?.partition : hasMore ? visited.last : nil
       // A comparison can wait for a starting broker, whose session ends without a record.
-      if !questions.isEmpty || visited.contains(where: { state.image.partition($0).map(state.hasStartingReplica) == true }) {
+      let rule: ComparisonRule = ComparisonRule(state)
+      if !questions.isEmpty || visited.contains(where: { state.image.partition($0).map(rule.hasStartingReplica) == true }) {
         self.mustAskAgain = true
       }
       if hasMore {
@@ -206,7 +207,7 @@ extension ControllerMachine {
     var questions: [UncleanElections.Question] = []
     for id in partitions where questions.count < countMax {
       guard let partition = self.image.partition(id),
-        planner.rules(id.topicID)?.allowsUnclean == true || self.canCompareLogs(partition),
+        planner.rules(id.topicID)?.allowsUnclean == true || ComparisonRule(self).canCompare(partition),
         let question = UncleanElections.Question(id, partition, on: self)
       else { continue }
       questions.append(question)

@@ -69,7 +69,7 @@ public struct CreateTopics: RetriableRequest {
     let earlier = Dictionary(applied.map { ($0.name, $0) }) { first, _ in first }
     try self.checkPartitionTotal(state)
     if self.awaitsDeletions, !self.validateOnly {
-      for topic in self.topics where earlier[topic.name] == nil { try state.checkDeletionIsKnown(of: topic.name) }
+      for topic in self.topics where earlier[topic.name] == nil { try state.deletedTopics.checkIsKnown(topic.name, on: state) }
     }
     var generator = state.generator(at: nextOffset)
     var records = BoundedRecords()

@@ -16,18 +16,13 @@ struct DeletedTopicNames: Sendable {
     if self.offsets.count > Self.countMax { self = DeletedTopicNames(unknownUpTo: offset) }
   }
 
-  func offset(of name: String) -> Offset { self.offsets[name] ?? self.forgottenEnd }
-}
-
-extension ControllerMachine {
   /// Throws BROKER_NOT_AVAILABLE until every unfenced broker has read the last deletion of a topic with this name.
-  func checkDeletionIsKnown(of name: String) throws(ApiError) {
+  func checkIsKnown(_ name: String, on state: ControllerMachine) throws(ApiError) {
+    let brokers: [BrokerRegistration] = state.image.brokers
     // An only broker learns of both topics in order.
-    guard self.image.brokers.count > 1, self.image.topicID(name) == nil, !mutates(self.mutant, .recreatesUnseenTopic) else { return }
-    let offset: Offset = self.deletedTopics.offset(of: name)
-    guard let late = self.image.brokers.first(where: { !$0.isFenced && self.sessions.metadataOffset($0.nodeID, $0.epoch) < offset }) else {
-      return
-    }
+    guard brokers.count > 1, state.image.topicID(name) == nil, !mutates(state.mutant, .recreatesUnseenTopic) else { return }
+    let offset: Offset = self.offsets[name] ?? self.forgottenEnd
+    guard let late = brokers.first(where: { !$0.isFenced && state.sessions.metadataOffset($0.nodeID, $0.epoch) < offset }) else { return }
     throw ApiError(
       .brokerNotAvailable, "The metadata of broker \(late.nodeID) is late, so it may still have a deleted topic named '\(name)'. Try again."
     )

@@ -27,7 +27,7 @@ struct PartitionPlanner {
   init(_ state: ControllerMachine) {
     self.state = state
     self.keepsEligible = state.keepsEligible
-    self.comparesLogs = state.comparesLogs
+    self.comparesLogs = ComparisonRule(state).applies
     self.rackDefaults = RackDefaults(state)
     let brokers = state.image.brokers
     self.mayLead = { brokers.isActive($0) }

@@ -36,7 +36,7 @@ struct ReplicaComparison {
   /// The replica that has the most of what was committed, if every former member may have lost unsynced records.
   var mostComplete: NodeID? {
     let reported: [NodeID] = self.ends.map(\.replica).filter(self.hasReported)
-    guard self.state.canCompareSuspects(of: self.partition, among: reported),
+    guard ComparisonRule(self.state).canCompareSuspects(of: self.partition, among: reported),
       self.partition.assignedReplicas.allSatisfy(self.isAccountedFor),
       let member = Self.best(self.ends.filter { self.partition.formerMembers.contains($0.replica) })
     else { return nil }
@@ -112,7 +112,7 @@ struct ReplicaComparison {
 extension PartitionImage {
   /// Whether these are more than half of the replicas. Those that a reassignment adds may have nothing yet, and can bear no witness, unless
   /// there are no others any more.
-  fileprivate func isMajority(_ replicas: [NodeID]) -> Bool {
+  func isMajority(_ replicas: [NodeID]) -> Bool {
     let original: [NodeID] = self.assignedReplicas.filter { !self.addingReplicas.contains($0) }
     let witnesses: [NodeID] = original.isEmpty ? self.assignedReplicas : original
     return replicas.count { witnesses.contains($0) } * 2 > witnesses.count
@@ -125,41 +125,5 @@ extension PartitionImage {
 
   fileprivate func isUnfinishedCopy(_ node: NodeID) -> Bool {
     self.addingReplicas.contains(node) && !self.formerMembers.contains(node) && self.addingReplicas.count < self.assignedReplicas.count
-  }
-}
-
-extension ControllerMachine {
-  /// Kafka brokers cannot report their logs, and a Kafka controller would not ask for them.
-  var comparesLogs: Bool {
-    !self.image.hasKafkaBrokers && !self.sessions.hasKafkaVoters && !mutates(self.mutant, .electsWithoutComparing)
-  }
-
-  /// Whether `ReplicaComparison` may find a leader without an unclean election.
-  func canCompareLogs(_ partition: PartitionImage) -> Bool {
-    let running: [NodeID] = partition.assignedReplicas.filter {
-      self.image.isActive($0) && self.image.hasOnline(partition.directory(of: $0), $0)
-    }
-    if !partition.awaitedReplicas.isEmpty { return partition.awaitedReplicas.allSatisfy(running.contains) }
-    if partition.isMajority(running), running.contains(where: partition.unconfirmedReplicas.contains) { return true }
-    return self.canCompareSuspects(of: partition, among: running)
-  }
-
-  /// All former members must be among `replicas`, and no other replica may be starting. A majority is needed too, except for a last
-  /// leader that was the only member and has synced its records, and except without an ELR, as in Kafka.
-  fileprivate func canCompareSuspects(of partition: PartitionImage, among replicas: [NodeID]) -> Bool {
-    let members: [NodeID] = partition.formerMembers
-    let isSynced: Bool = members.allSatisfy(partition.unconfirmedReplicas.contains)
-    let isAlone: Bool = members.allSatisfy { partition.lastKnownEligibleLeaderReplicas == [$0] }
-    guard self.comparesLogs, partition.awaitedReplicas.isEmpty, !members.isEmpty, members.allSatisfy(replicas.contains),
-      isSynced ? isAlone : !self.keepsEligible || partition.isMajority(replicas)
-    else { return false }
-    return !self.hasStartingReplica(partition)
-  }
-
-  func hasStartingReplica(_ partition: PartitionImage) -> Bool {
-    partition.assignedReplicas.contains { node in
-      guard let broker = self.image.broker(node), self.sessions.shutdownEpochs[node] != broker.epoch else { return false }
-      return broker.isFenced && !broker.isInControlledShutdown && self.sessions.isLive(node, broker.epoch)
-    }
   }
 }

@@ -98,6 +98,8 @@ package struct ClusterHealth {
   package let racks: RackCheck
   private(set) var counts = Counts()
   private var topicUnderMinRacks: String = ""
+  /// Those that are down and have a replica of a partition without a leader.
+  private var awaitedBrokers: Set<Int32> = []
   /// By broker: partitions that it leads, and that it holds.
   private(set) var leaders: [Int32: Int] = [:]
   private(set) var replicas: [Int32: Int] = [:]
@@ -193,6 +195,10 @@ package struct ClusterHealth {
     self.counts.total += 1
     if let leader = partition.leader { self.leaders[leader, default: 0] += 1 } else { self.counts.offline += 1 }
     for replica in partition.replicas { self.replicas[replica, default: 0] += 1 }
+    if partition.leader == nil {
+      let fenced: [Int32] = state.cluster.brokers.filter { $0.isFenced == true }.map(\.id)
+      self.awaitedBrokers.formUnion(partition.replicas.filter(fenced.contains))
+    }
     let reassignment = state.reassignments[TopicPartition(topic: topic, partition: partition.partition)]
     if reassignment != nil { self.counts.reassigning += 1 }
     let wanted = reassignment?.original.count ?? partition.replicas.count
@@ -210,7 +216,11 @@ package struct ClusterHealth {
 
   private mutating func judgePartitions() {
     func partitions(_ count: Int) -> String { count == 1 ? "1 partition" : "\(Readable.count(count)) partitions" }
-    if self.counts.offline > 0 { self.note(.unavailable, "\(partitions(self.counts.offline)) without a leader") }
+    if self.counts.offline > 0 {
+      let brokers: String = (self.awaitedBrokers.count == 1 ? "broker " : "brokers ") + ClusterText.list(self.awaitedBrokers.sorted())
+      let fix: String = "bring back \(brokers); after a crash, even a replica that runs leads only once its log was compared with others"
+      self.note(.unavailable, "\(partitions(self.counts.offline)) without a leader", fix: self.awaitedBrokers.isEmpty ? nil : fix)
+    }
     if let count = self.tiering?.unservedCount, count > 0 {
       self.note(.unavailable, "\(partitions(count)) not served until the remote log can be read")
     }

@@ -287,6 +287,8 @@ struct ReassignCancel: AsyncParsableCommand {
         ClusterText.print(moves.json("cancelled", refused: refused))
       } else if refused.isEmpty {
         ClusterText.print(under.isEmpty ? "no reassignment is in progress" : "\(under.count) cancelled")
+      } else {
+        ClusterText.print("\(under.count - refused.count) cancelled, \(refused.count) not")
       }
       // What of the plan has ended by itself was throttled too.
       let names = Set((plan?.assignments ?? [:]).keys.map(\.topic)).union(under.keys.map(\.topic)).sorted()

@@ -119,6 +119,11 @@ import Testing
   @Test func withoutALeaderOrAControllerItIsUnavailable() throws {
     let offline = self.report { $0.topics[0].partitions[0] = Self.partition(0, leader: nil, [1, 2, 3], inSync: [1]) }
     #expect(offline.health.verdict == .unavailable && offline.health.reasons.first == "1 partition without a leader")
+    let waiting = self.report {
+      $0.topics[0].partitions[0] = Self.partition(0, leader: nil, [1, 2, 3], inSync: [])
+      $0.cluster.brokers[1].isFenced = true
+    }
+    #expect(waiting.health.found.contains { $0.fix?.hasPrefix("bring back broker 2; after a crash") == true })
     let leaderless = try self.quorum { $0.leader = nil }
     #expect(leaderless.health.verdict == .unavailable)
     let silent = self.report { $0.quorum = .failure(KafkaError(.timeout, "no answer")) }

@@ -15,6 +15,7 @@
  *   CANCEL_DROPS_HOLDERS     A cancellation is accepted whenever one original replica can lead.
  *   ELECTS_ADDING_REPLICA    An automatic unclean election may choose a replica that is being added.
  *   FORGETS_UNFINISHED_COPY  A replica that a replaced reassignment was adding counts as an original one.
+ *   DROPS_OFFLINE_COPY       A running replica that is being added can be removed while the partition has no leader.
  */
 #include "common.pml"
 
@@ -42,7 +43,7 @@ byte running = ALL;
 byte complete = START;  /* replicas with every committed record */
 byte finished = START;  /* replicas that have been in the ISR since they were assigned */
 
-bool holderLacksRecord, controllerDropsCopies, completionDropsCopies, cancellationDropsCopies, electedUnfinishedCopy;
+bool holderLacksRecord, controllerDropsCopies, completionDropsCopies, cancellationDropsCopies, electedUnfinishedCopy, offlineDropsCopy;
 hidden byte before, needed, gone, i;
 
 #define holders (isr | elr)
@@ -80,7 +81,15 @@ inline plan() {
   forbid(holderLacksRecord, !isSubset(holders, complete))
 }
 
-inline revert() { assigned = original; adding = 0; removing = 0 }
+/* If no holder returns, a running replica's unfinished copy is all that is left. */
+#define losesLastResort(replicas) (!isr && (replicas) & running)
+#ifdef DROPS_OFFLINE_COPY
+#define mayDrop(replicas) true
+#else
+#define mayDrop(replicas) (isr || !(replicas))
+#endif
+
+inline revert() { forbid(offlineDropsCopy, losesLastResort(adding)); assigned = original; adding = 0; removing = 0 }
 
 #ifdef REVERT_DROPS_HOLDERS
 #define mayRevert hasOriginalLeader
@@ -145,6 +154,9 @@ end:
           printf("operator: reassigns to %d\n", replicas);
           d_step {
             before = holders; requests++;
+            /* A rejected request is taken for one that changes nothing. */
+            if :: !mayDrop(adding & ~replicas & ~holders) -> replicas = target :: else fi;
+            forbid(offlineDropsCopy, losesLastResort(adding & ~replicas & ~holders));
 #ifndef FORGETS_UNFINISHED_COPY
             /* A former target goes at once, unless it is a holder. */
             assigned = assigned & ~(adding & ~replicas & ~holders);
@@ -154,7 +166,7 @@ end:
             assigned = assigned | replicas
           }
        :: d_step {
-            n == 0 && (adding | removing) && mayCancel ->
+            n == 0 && (adding | removing) && mayCancel && mayDrop(adding & running) ->
             printf("operator: cancels\n");
             before = holders; revert();
             needed = min(MINIMUM, count(assigned));
@@ -178,7 +190,7 @@ end:
             forbid(controllerDropsCopies, copies < count(before))
           }
        :: d_step {
-            isAbsentTarget(n) && mayRevert ->
+            isAbsentTarget(n) && mayRevert && mayDrop(adding) ->
             printf("controller: reverts for %d\n", n);
             before = holders; revert();
             forbid(controllerDropsCopies, copies < min(count(before), count(assigned)))

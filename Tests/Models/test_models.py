@@ -81,6 +81,7 @@ VARIANTS = {
     "CANCEL_DROPS_HOLDERS": ("reassignment", "cancellationDropsCopies"),
     "ELECTS_ADDING_REPLICA": ("reassignment", "electedUnfinishedCopy"),
     "FORGETS_UNFINISHED_COPY": ("reassignment", "electedUnfinishedCopy"),
+    "DROPS_OFFLINE_COPY": ("reassignment", "offlineDropsCopy"),
     "TRUSTS_REFUSAL": ("firewall", "servesAfterFencing"),
     "IGNORES_DRIFT": ("leases", "servesAfterFencing"),
     "LEASE_FROM_RECEIPT": ("leases", "servesAfterFencing"),

@@ -89,7 +89,6 @@ struct Audit: Sendable {
     if self.cluster.mayHaveLostRecords(batch.partition) { return true }
     guard let last = self.cluster.ledger.lastLeadership(of: batch.partition), last + .seconds(1) > time else { return false }
     if self.cluster.brokers.count > 1 { return true }
-    if self.cluster.plan.hasChanges { return true }
     return !Set(self.cluster.plan.faults.kinds).isDisjoint(with: SimulationPlan.losingUnsynced + [.fullDisk])
   }
 

@@ -47,6 +47,7 @@ struct MirrorWorkload {
         for partition in self.primary.plan.groupPartitions { try self.check.compareOffsets(of: group.name, partition) }
       }
       try MirrorDrill(forward: self.check, mutant: self.mutant).run(isForced: self.primary.seed % 2 == 1)
+      try MirrorChangeDrill(check: self.check).run()
     }
   }
 

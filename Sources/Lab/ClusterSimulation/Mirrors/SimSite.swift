@@ -32,6 +32,7 @@ struct SimSite {
   init(_ cluster: SimCluster) { (self.cluster, self.client) = (cluster, cluster.client("operator", topic: Self.name)) }
 
   var world: World { self.cluster.world }
+  var addresses: String { self.cluster.brokers.map { "\($0.host):\(NodeSettings.clientPort)" }.joined(separator: ",") }
 
   /// Repeats `attempt` until it returns a value.
   func eventually<Value>(_ complaint: @autoclosure () -> String, _ attempt: () throws -> Value?) throws -> Value {
@@ -136,9 +137,8 @@ struct SimSite {
   }
 
   func mirror(_ source: SimSite, topics: [String], copiesAcls: Bool = false) throws {
-    let addresses: String = source.cluster.brokers.map { "\($0.host):\(NodeSettings.clientPort)" }.joined(separator: ",")
     try self.alter(
-      .create, [.source: addresses, .topics: topics.joined(separator: "|"), .interval: "700", .acls: copiesAcls ? "true" : nil])
+      .create, [.source: source.addresses, .topics: topics.joined(separator: "|"), .interval: "700", .acls: copiesAcls ? "true" : nil])
   }
 
   /// Waits as `apus mirror promote` does.
@@ -159,9 +159,11 @@ struct SimSite {
 
   // MARK: - Records and offsets
 
-  /// Writes batches of one record to the drill's topic, and returns the end offset.
+  /// Writes batches of one record, and returns the end offset.
   @discardableResult
-  func write(_ count: Int, as attributes: RecordBatchBuilder.Attributes = .init(), expecting code: ErrorCode = .none) throws -> Int64 {
+  func write(
+    _ count: Int, to topic: String = Self.name, as attributes: RecordBatchBuilder.Attributes = .init(), expecting code: ErrorCode = .none
+  ) throws -> Int64 {
     var end: Int64 = 0
     for _ in 0..<count {
       var builder: RecordBatchBuilder = RecordBatchBuilder(attributes, capacity: 1_024)
@@ -171,7 +173,7 @@ struct SimSite {
         index: 0, records: .bytes(try builder.finish(using: RecordWorkspace().compressor)))
       let request: ProduceRequest = ProduceRequest(
         transactionalId: attributes.isTransactional ? Self.name : nil, acks: -1, timeoutMs: 1_500,
-        topicData: [.init(name: Self.name, partitionData: [data])])
+        topicData: [.init(name: topic, partitionData: [data])])
       let response: ProduceResponse = try self.ask(request, version: 12, expecting: [code]) {
         $0.responses[0].partitionResponses[0].errorCode
       }

@@ -17,7 +17,7 @@ public struct Coverage: Sendable, Hashable {
     case timedFailover, replicaMoved, directoryFailed, deletedByAge, deletedBySize, consumerReset, followerReset
     case securityCreated, securityRemoved, accessGranted, accessRevoked, accessDenied
     case tokenCreated, tokenRenewed, tokenRevoked, metricsPushed
-    case mirrorCompared, mirrorDiverged, mirrorOutrun, mirrorPromoted, mirrorForced, mirrorReversed
+    case mirrorCompared, mirrorDiverged, mirrorOutrun, mirrorPromoted, mirrorForced, mirrorReversed, mirrorChanged
     case settingAccepted, settingRejected, migrationFinalized
     case silentHost
     case clusterRestored, metadataLost, clusterCopied, failedBack, tieringSwitched, lostAsPreviewed, retriedAcrossSites
@@ -33,6 +33,8 @@ public struct Coverage: Sendable, Hashable {
     case lateMetadata, refusal, clockJump, fencedAlive, fencedForLateMetadata
     case settingChanged, changeAcknowledged, unregistrationAsked, topicRecreated, eligibleSwitched, deletionAcknowledged
     case suspectsCompared, unsyncedLost, copiedAgain
+    case settingsReplaced, defaultInherited, featureChanged, appendTimeStamped, recordBackdated, offsetReset, offsetDeleted
+    case hangingAborted, producerExpired, decommissionBegun, fullDiskRepair, logLost, replicaGivenUp, acknowledgedApart
     // Operators' mistakes, and what came of them.
     case absentVolume, swappedDirectories, oldCopy, clonedDisk, reusedId, movedPartition, refusedStart, heldReplica, oldCopyFound
 

@@ -66,7 +66,7 @@ final class SimCluster: Sendable {
     let floats: Bool = site == nil && options.conditions.kinds.contains(.floatingAddresses)
     let subnet: SimSubnet? = floats ? SimSubnet(usesCommand: seed % 2 == 0, board: board) : nil
     let disturbances: Disturbances = Disturbances()
-    let changeCheck: ChangeCheck? = plan.hasChanges ? ChangeCheck(plan, board: board) : nil
+    let changeCheck: ChangeCheck? = plan.hasChanges ? ChangeCheck(plan, ledger: ledger, board: board) : nil
     self.nodes = ids.map { id in
       let settings = NodeSettings(
         id: id, controllers: controllers, isBroker: plan.brokerCount == 0 || !controllers.contains(id), plan: plan,

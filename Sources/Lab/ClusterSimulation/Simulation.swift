@@ -61,7 +61,7 @@ public struct Simulation {
     if self.cluster.plan.clocks.contains(where: { $0.driftPartsPerMillion != 0 }) { self.board.count(.clockError) }
     if self.cluster.plan.topics.contains(where: \.isUnclean) { self.board.count(.uncleanTopic) }
     let changes: ChangeOperator? = ChangeOperator(self.cluster)
-    changes?.start()
+    changes?.start(in: self)
     self.advance(by: max(.zero, self.cluster.plan.calm - (self.world.now - .origin)))
 
     let mirror: MirrorWorkload? = MirrorWorkload(self.cluster, self.options)

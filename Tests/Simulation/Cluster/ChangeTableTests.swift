@@ -75,16 +75,49 @@ struct ChangeTableTests {
     }
   }
 
-  @Test func onlyTopicAndBrokerKeysHaveValues() {
-    let tables: [Rows] = [ChangeTable.otherKeys, ChangeTable.features, self.apiRows, ChangeTable.operations]
-    for table in tables {
-      for entry in table {
-        if case .values = entry.row { Issue.record("\(entry.name) has values, which the simulator cannot set") }
-      }
+  @Test func onlyKeysAndFeaturesHaveValues() {
+    for entry in ChangeTable.otherKeys + self.apiRows + ChangeTable.operations {
+      if case .values = entry.row { Issue.record("\(entry.name) has values, which the simulator cannot set") }
+    }
+    for entry in ChangeTable.features + self.apiRows + ChangeTable.operations {
+      if case .valuesOn = entry.row { Issue.record("\(entry.name) has a target, but is not a config") }
     }
     for entry in ChangeTable.otherKeys {
       if case .step = entry.row { Issue.record("\(entry.name) is a step, which the simulator cannot take") }
     }
+  }
+
+  @Test func featureLevelsAreSupported() {
+    for setting in self.settings(in: ChangeTable.features) {
+      let isSupported: Bool = SupportedFeatures.range(setting.name)?.contains(Int16(setting.value) ?? -1) ?? false
+      #expect(isSupported, "\(setting.name)=\(setting.value)")
+    }
+  }
+
+  @Test func valuesOfTargetsAreValid() throws {
+    for entry in ChangeTable.topicKeys + ChangeTable.brokerKeys + ChangeTable.otherKeys {
+      guard case .valuesOn(let target, let values) = entry.row else { continue }
+      let definition: ConfigDefinition?
+      switch target {
+      case .tieredTopic, .deadLetterTopic: definition = ConfigRegistry.topicConfig(entry.name)
+      case .shareGroup: definition = ConfigRegistry.groupConfig(entry.name)
+      case .defaultsWithoutTransactions, .defaultsWithoutIdempotence: definition = ConfigRegistry.brokerConfig(entry.name)
+      }
+      let found: ConfigDefinition = try #require(definition)
+      for case let value? in values { try found.validate(value) }
+    }
+  }
+
+  /// A new row has to be simulated, or have a reason why it need not be.
+  @Test func noOtherRowIsLeftOut() {
+    let tables: [Rows] = [
+      ChangeTable.topicKeys, ChangeTable.brokerKeys, ChangeTable.otherKeys, ChangeTable.features, self.apiRows, ChangeTable.operations,
+    ]
+    var names: [String] = []
+    for entry in tables.joined() {
+      if case .notSimulated = entry.row { names.append(entry.name) }
+    }
+    #expect(names == ["mirror recover"])
   }
 
   /// A key that Apus begins to use needs another row.

@@ -102,10 +102,12 @@ struct FalseAlarmTests {
     node.begin()
     try cluster.advance { node.servingBroker != nil }
     let partitions = cluster.plan.topics.flatMap(\.partitions)
-    try #require(partitions.count > 1 && partitions.allSatisfy { ledger.inSync(of: $0) == nil })
+    let image: MetadataImage = try #require(node.servingBroker?.controller.image)
+    let ids: [TopicIDPartition] = partitions.compactMap { name in image.topicID(name.topic).map { TopicIDPartition($0, name.partition) } }
+    try #require(ids.count > 1 && ids.count == partitions.count && ids.allSatisfy { ledger.inSync(of: $0) == nil })
     NodeEvents(node: node, life: 1).record(.becameLeader(partitions[0], LeaderEpoch(9), logEndOffset: .zero, highWatermark: .zero))
-    #expect(ledger.inSync(of: partitions[0])?.replicas.count == 3)
+    #expect(ledger.inSync(of: ids[0])?.replicas.count == 3)
     node.kill()
-    #expect(ledger.inSync(of: partitions[1])?.replicas.count == 3)
+    #expect(ledger.inSync(of: ids[1])?.replicas.count == 3)
   }
 }

@@ -8,7 +8,7 @@ extension ChangeTable {
     }
 
     add([.incrementalAlterConfigs, .updateFeatures, .alterPartitionReassignments, .electLeaders, .unregisterBroker], .step)
-    add([.createTopics, .deleteTopics, .deleteRecords], .step)
+    add([.createTopics, .deleteTopics, .deleteRecords, .alterConfigs], .step)
 
     add([.produce, .fetch, .listOffsets, .metadata, .initProducerId], .elsewhere("The clients' producers and consumers send it."))
     let groups: Row = .elsewhere("The group members of the `groups`, `migration` and `mixed` loads send it.")
@@ -27,7 +27,7 @@ extension ChangeTable {
     add(
       [.shareGroupHeartbeat, .shareFetch, .initializeShareGroupState, .readShareGroupState, .writeShareGroupState],
       .elsewhere("The workers of the `share-groups` condition and their brokers send it."))
-    add([.alterShareGroupOffsets], .elsewhere("The `recovery` load restores the offsets of a share group."))
+    add([.alterShareGroupOffsets], .elsewhere("`OffsetChanger` and the `recovery` load set the offsets of share groups."))
     add([.alterMirror], .elsewhere("The `mirror` condition and the `recovery` load send it. `operations` lists its operations."))
     let nodes: Row = .elsewhere("The nodes send it to each other under all faults.")
     add([.vote, .beginQuorumEpoch, .endQuorumEpoch, .fetchSnapshot, .envelope, .controllerRegistration], nodes)
@@ -43,15 +43,9 @@ extension ChangeTable {
     add([.unregisterController], .harmless("It only removes a registration. The voters stay the same."))
 
     add(
-      [.alterConfigs],
-      .notSimulated("It shares its decision with IncrementalAlterConfigs, which runs. See Tests/Unit/BrokerTests/TopicTests.swift."))
-    add(
-      [.deleteGroups, .offsetDelete],
-      .notSimulated("The checkers require that committed offsets stay. See Tests/Unit/BrokerTests/GroupCoordinatorTests.swift."))
-    add(
-      [.deleteShareGroupOffsets, .deleteShareGroupState],
-      .notSimulated("`QueueCheck` requires that an accepted record never returns. See Tests/Shares/test_share_commands.py."))
-    add([.shareAcknowledge], .notSimulated("The workers acknowledge in ShareFetch requests. See Tests/Differential/cases_shares.py."))
+      [.deleteGroups, .offsetDelete, .deleteShareGroupOffsets, .deleteShareGroupState],
+      .elsewhere("`OffsetChanger` deletes the offsets of its own groups."))
+    add([.shareAcknowledge], .elsewhere("The workers of the `share-groups` condition send it under the `changes` condition."))
     return rows
   }
 }

@@ -1,7 +1,7 @@
 import ConfigCore
 
-// A value here applies to the topics of all checkers. It must be valid in any combination with the others, must not let a topic delete or
-// compact more records, and must not fail a client's request.
+// A value here applies to all topics. It must be valid in any combination with the others. If it lets a topic delete or rewrite records, or
+// fails a client's request, `TopicPins` must override it for the topics of the other checkers.
 extension ChangeTable {
   static func makeBrokerRows() -> [(name: String, row: Row)] {
     var table = Builder()
@@ -43,21 +43,20 @@ extension ChangeTable {
         topic.remoteCopyLagMs.brokerName,
       ], .harmless(Self.noEffect))
 
-    table.add(
-      names: [
-        topic.cleanupPolicy.brokerName, topic.retentionMs.brokerName, topic.retentionBytes.brokerName, topic.deleteRetentionMs.brokerName,
-        topic.minCompactionLagMs.brokerName, topic.maxCompactionLagMs.brokerName, topic.localRetentionBytes.brokerName,
-        topic.uncleanLeaderElectionEnable.brokerName, topic.compressionType.brokerName,
-      ],
-      .notSimulated("Other checkers' topics would inherit it, so only the topic key varies. See Tests/Differential/cases_configs.py."))
-    table.add(
-      names: [topic.minInSyncRacks.brokerName, topic.leaderRacks.brokerName],
-      .notSimulated("The `racks` condition checks one default, so only the topic key varies. See Tests/Cluster/test_zones.py."))
-    table.add(
-      names: [
-        topic.messageTimestampType.brokerName, topic.messageTimestampAfterMaxMs.brokerName, topic.segmentZstdRecompress.brokerName,
-        topic.localRetentionMs.brokerName,
-      ], .notSimulated("The row of the topic key gives the reason and the test."))
+    table.add(names: [topic.cleanupPolicy.brokerName], .values(["compact", "compact,delete"]))
+    table.add(names: [topic.retentionMs.brokerName], .values(["2000", "1800000"]))
+    table.add(names: [topic.retentionBytes.brokerName], .values(["4000"]))
+    table.add(names: [topic.deleteRetentionMs.brokerName], .values(["0", "1000"]))
+    table.add(names: [topic.minCompactionLagMs.brokerName], .values(["0", "5000"]))
+    table.add(names: [topic.maxCompactionLagMs.brokerName], .values(["10000", "86400000"]))
+    table.add(names: [topic.localRetentionMs.brokerName, topic.localRetentionBytes.brokerName], .values(["0", "1000"]))
+    table.add(names: [topic.uncleanLeaderElectionEnable.brokerName, topic.segmentZstdRecompress.brokerName], .values(["false", "true"]))
+    table.add(names: [topic.compressionType.brokerName], .values(["uncompressed", "gzip", "zstd"]))
+    table.add(names: [topic.messageTimestampType.brokerName], .values(["CreateTime", "LogAppendTime"]))
+    table.add(names: [topic.messageTimestampAfterMaxMs.brokerName], .values(["1000", "3600000"]))
+    // The controller accepts more than one rack, and these names, only under the `racks` condition.
+    table.add(names: [topic.minInSyncRacks.brokerName], .values(["1", "2", "3"]))
+    table.add(names: [topic.leaderRacks.brokerName], .values(["", "a", "c,b"]))
   }
 
   private static func addBrokerSettings(to table: inout Builder) {
@@ -85,32 +84,27 @@ extension ChangeTable {
     let repair: RepairKeys = Keys.repair
     table.add([repair.maxFailedBrokers], .values(["1", "2"]))
     table.add([repair.throttledRate], .values(["262144", "10485760"]))
-    table.add(
-      [repair.delayMs],
-      .notSimulated("The `racks` condition repairs with one delay for a whole run. See Tests/Cluster/test_self_repair.py."))
-    table.add([repair.diskPercent], .notSimulated("No condition fills a disk gradually. See Tests/Cluster/test_self_repair.py."))
-    table.add([Keys.cluster.racks], .notSimulated("No simulated broker changes its rack. See Tests/Cluster/test_zones.py."))
+    table.add([repair.delayMs], .values(["-1", "300", "2000"]))
+    // A scene fills a disk to 90%.
+    table.add([repair.diskPercent], .values(["50", "95"]))
+    table.add([Keys.cluster.racks], .harmless("It only decides whether a broker may register with a rack that is new to it."))
     table.add([Keys.node.cordonedLogDirs], .harmless("It only limits where new replicas are placed."))
 
     let tiering: TieringKeys = Keys.tiering
     table.add([tiering.copyMaxBytesPerSecond, tiering.fetchMaxBytesPerSecond], .values(["1048576", "10485760"]))
     table.add([tiering.listOffsetsRequestTimeoutMs], .values(["10000", "60000"]))
     table.add([tiering.claim], .elsewhere("The `recovery` load claims a prefix that two clusters dispute."))
-    table.add([tiering.discardedTopics], .notSimulated("No simulated operator discards objects. See Tests/Recovery/test_bucket.py."))
+    table.add([tiering.discardedTopics], .elsewhere("`SettingVarier` names live topics, whose objects must stay."))
     table.add([tiering.finishedRestore], .harmless("It only notes that users, quotas, group configs and ACLs were restored."))
 
+    // Other producers could write duplicates, or leave a transaction hanging.
+    table.add([Keys.requests.producerIDExpirationMs], .valuesOn(.defaultsWithoutIdempotence, ["1", "500", nil]))
+    table.add([Keys.transactions.partitionVerificationEnable], .valuesOn(.defaultsWithoutTransactions, ["false", "false", "true"]))
+    table.add([Keys.shares.deadLetterTopicPrefix], .values(["dlq", "other."]))
     table.add(
-      [Keys.requests.producerIDExpirationMs],
-      .notSimulated("An expired producer may write duplicates, which the checkers reject. See Tests/Migration/test_dynamic_configs.py."))
-    table.add(
-      [Keys.transactions.partitionVerificationEnable],
-      .notSimulated("Without it a transaction may hang, which the checkers reject. See Tests/Unit/BrokerTests/TransactionTests.swift."))
-    table.add(
-      [Keys.shares.deadLetterTopicPrefix, Keys.shares.deadLetterAutoCreate],
-      .notSimulated("The `share-groups` condition has one dead-letter topic, which exists. See Tests/Shares/test_dead_letters.py."))
-    table.add(
-      [Keys.cluster.usedSchemaIDs],
-      .notSimulated("The registry's server sets it, and does not run here. See Tests/Unit/MetadataTests/ConfigRequestTests.swift."))
+      [Keys.shares.deadLetterAutoCreate],
+      .harmless("It only creates a missing dead-letter topic. Until that exists, the records stay unfinished."))
+    table.add([Keys.cluster.usedSchemaIDs], .harmless("It only decides which ID the schema registry gives out after a loss of its topic."))
   }
 
   private static func addListenerSettings(to table: inout Builder) {

@@ -29,19 +29,62 @@ final class ChangeAdmin: Sendable {
 
   /// A nil value deletes the config.
   func alter(_ resource: ConfigResource, _ configs: [(name: String, value: String?)]) {
+    self.keepOriginals(resource, configs.map(\.name))
+    let broker: NodeID? = resource.kind == .broker ? Int32(resource.name).map { NodeID($0) } : nil
+    let request: IncrementalAlterConfigsRequest = .init(resources: [Self.entry(resource, configs)])
+    self.send(request, to: broker, counting: .settingChanged) { $0.responses.first?.errorCode }
+  }
+
+  /// The same with AlterConfigs, which repeats the resource's other configs as they were last seen.
+  func replace(_ resource: ConfigResource, _ configs: [(name: String, value: String?)]) {
+    guard var values = self.image?.configs(of: resource) else { return }
+    self.keepOriginals(resource, configs.map(\.name))
+    for (name, value) in configs { values[name] = value }
+    let all: [AlterConfigsRequest.AlterableConfig] = values.pairs.map { .init(name: $0.name, value: $0.value) }
+    let request: AlterConfigsRequest = .init(resources: [
+      .init(resourceType: resource.kind.rawValue, resourceName: resource.name, configs: all)
+    ])
+    self.send(request, counting: .settingsReplaced) { $0.responses.first?.errorCode }
+  }
+
+  /// Sets a cluster default, and deletes its override from the operator's topic.
+  func inherit(_ name: String, from brokerName: String, _ value: String?) {
+    self.keepOriginals(.defaultBroker, [brokerName])
+    let request: IncrementalAlterConfigsRequest = .init(resources: [
+      Self.entry(.defaultBroker, [(brokerName, value)]), Self.entry(.topic(ChangeCheck.partition.topic), [(name, nil)]),
+    ])
+    self.send(request, counting: .defaultInherited) { $0.responses.map(\.errorCode).first { $0 != .none } ?? ErrorCode.none }
+  }
+
+  /// Sends what `TopicPins` still needs. True once nothing is.
+  func pinTopics() -> Bool {
+    guard let image = self.image, self.state.withLock({ $0.openCount == 0 }) else { return false }
+    for (topic, pins) in TopicPins.missing(in: image, self.cluster.plan) {
+      guard image.topic(topic) != nil else {
+        // It creates the offsets topic.
+        self.send(FindCoordinatorRequest(coordinatorKeys: [topic])) { _ in nil }
+        continue
+      }
+      self.send(IncrementalAlterConfigsRequest(resources: [Self.entry(.topic(topic), pins.map { ($0.name, $0.value) })])) { _ in nil }
+    }
+    return self.state.withLock { $0.openCount == 0 }
+  }
+
+  private static func entry(
+    _ resource: ConfigResource, _ configs: [(name: String, value: String?)]
+  ) -> IncrementalAlterConfigsRequest.AlterConfigsResource {
+    .init(
+      resourceType: resource.kind.rawValue, resourceName: resource.name,
+      configs: configs.map { .init(name: $0.name, configOperation: $0.value == nil ? 1 : 0, value: $0.value) })
+  }
+
+  private func keepOriginals(_ resource: ConfigResource, _ names: [String]) {
     self.state.withLock { state in
-      for (name, _) in configs where resource != .topic(ChangeCheck.partition.topic) {
+      for name in names where resource != .topic(ChangeCheck.partition.topic) {
         if state.originals.contains(where: { $0.resource == resource && $0.name == name }) { continue }
         state.originals.append((resource, name, self.image?.configs(of: resource)[name]))
       }
     }
-    let request: IncrementalAlterConfigsRequest = .init(resources: [
-      .init(
-        resourceType: resource.kind.rawValue, resourceName: resource.name,
-        configs: configs.map { .init(name: $0.name, configOperation: $0.value == nil ? 1 : 0, value: $0.value) })
-    ])
-    let broker: NodeID? = resource.kind == .broker ? Int32(resource.name).map { NodeID($0) } : nil
-    self.send(request, to: broker, counting: .settingChanged) { $0.responses.first?.errorCode }
   }
 
   /// Sends what is needed to undo the changes of the cluster. True once nothing is.
@@ -50,7 +93,10 @@ final class ChangeAdmin: Sendable {
     for original in self.state.withLock({ $0.originals }) where image.configs(of: original.resource)[original.name] != original.value {
       self.alter(original.resource, [(original.name, original.value)])
     }
-    for broker in image.brokers { self.setMaintenance(of: broker.nodeID, false) }
+    for broker in image.brokers {
+      self.setMaintenance(of: broker.nodeID, false)
+      self.setDecommission(of: broker.nodeID, false)
+    }
     if image.featureLevel(EligibleLeaderReplicasVersion.feature) ?? 0 == 0 { self.setEligible(true) }
     return self.state.withLock { $0.openCount == 0 }
   }
@@ -60,6 +106,37 @@ final class ChangeAdmin: Sendable {
       timeoutMs: 1_000,
       featureUpdates: [.init(feature: EligibleLeaderReplicasVersion.feature, maxVersionLevel: isOn ? 1 : 0, upgradeType: isOn ? 1 : 2)])
     self.send(request, counting: .eligibleSwitched) { $0.errorCode }
+  }
+
+  func setFeature(_ name: String, to level: Int16) {
+    let current: Int16 = self.image?.effectiveFeatures.first { $0.name == name }?.level ?? 0
+    guard level != current else { return }
+    let request: UpdateFeaturesRequest = .init(
+      timeoutMs: 1_000, featureUpdates: [.init(feature: name, maxVersionLevel: level, upgradeType: level > current ? 1 : 2)])
+    self.send(request, counting: .featureChanged) { $0.errorCode }
+  }
+
+  func setDecommission(of broker: NodeID, _ isOn: Bool) {
+    guard self.image?.restrictions[broker].isDecommissioning != isOn else { return }
+    let request: AlterPartitionReassignmentsRequest = .init(timeoutMs: 1_000, decommissionBrokerId: broker.rawValue, decommissioning: isOn)
+    self.send(request, counting: isOn ? .decommissionBegun : nil) { $0.errorCode }
+  }
+
+  /// Replaces the broker in every partition for which there is another.
+  func drain(_ broker: NodeID) {
+    for topic in self.image?.topicsByName ?? [] {
+      for (index, partition) in topic.partitions.enumerated() where partition.isReplica(broker) && !partition.isReassigning {
+        guard let other = self.cluster.brokers.first(where: { !partition.isReplica($0.id) })?.id else { continue }
+        let replicas: [NodeID] = partition.assignedReplicas.map { $0 == broker ? other : $0 }
+        self.reassign(TopicPartition(topic.name, PartitionID(Int32(index))), to: replicas)
+      }
+    }
+  }
+
+  func giveUp(_ name: TopicPartition, on broker: NodeID) {
+    let request: AlterReplicaLogDirsRequest = .init(
+      dirs: [.init(topics: [.init(name: name.topic, partitions: [name.partition.rawValue])])], giveUp: true)
+    self.send(request, to: broker) { $0.results.first?.partitions.first?.errorCode }
   }
 
   func setMaintenance(of broker: NodeID, _ isOn: Bool) {

@@ -11,7 +11,8 @@ import VirtualWorld
 ///
 /// - Every running member of the ISR or ELR has each record, unless DeleteRecords, retention or compaction was allowed to delete it.
 /// - Every member has on disk what was acknowledged under `flush.policy=fsync`, while that policy lasts.
-/// - Only an unclean election loses a synced record, or one that a running replica has.
+/// - Only an unclean election loses a synced record, or one that a running replica has. During the faults, a config must
+///   allow that election.
 /// - No member has records that DeleteRecords or a tombstone has deleted.
 /// - No broker that may lead takes the name of a new topic for a deleted one.
 final class ChangeCheck: Sendable {
@@ -24,6 +25,8 @@ final class ChangeCheck: Sendable {
     var isTombstone: Bool
     /// Tells it from any other.
     var timestamp: Timestamp
+    /// How far its producer dated it back. Nil if the leader set the timestamp.
+    var backdating: Duration?
     var sentAt: Instant
     var offset: Offset = .unknown
     var isSynced: Bool = false
@@ -44,6 +47,8 @@ final class ChangeCheck: Sendable {
     /// The last election that could lose records, and whose losses are struck off.
     var lossEpoch: LeaderEpoch = .unknown
     var lossAt: Instant = .origin
+    /// The brokers whose log was deleted, and that have not joined an ISR with a leader since.
+    var lostLogs: [NodeID] = []
     var unsyncedAt: Instant = .origin
     var acknowledgedAt: Instant = .origin
   }
@@ -61,11 +66,13 @@ final class ChangeCheck: Sendable {
   }
 
   private let plan: SimulationPlan
+  private let ledger: Ledger
   private let board: Board
   private let state: Mutex<State> = Mutex(State())
 
-  init(_ plan: SimulationPlan, board: Board) {
+  init(_ plan: SimulationPlan, ledger: Ledger, board: Board) {
     self.plan = plan
+    self.ledger = ledger
     self.board = board
   }
 
@@ -83,15 +90,19 @@ final class ChangeCheck: Sendable {
 
   // MARK: - What clients do
 
-  /// Returns what to call with the record's offset when it is acknowledged.
-  func sends(key: Int, isTombstone: Bool, timestamp: Timestamp, to node: SimNode) -> @Sendable (Offset) -> Void {
+  /// Returns what to call with the record's offset and log append time when it is acknowledged.
+  func sends(
+    key: Int, isTombstone: Bool, timestamp: Timestamp, backdating: Duration, to node: SimNode
+  ) -> @Sendable (Offset, Timestamp) -> Void {
     let topicID: KafkaUUID? = node.life?.broker?.appliedImage.topicID(Self.partition.topic)
     let sent: Record = self.state.withLock { state in
       state.sentCount += 1
       state.lastOfKey[key] = state.sentCount
-      return Record(number: state.sentCount, key: key, isTombstone: isTombstone, timestamp: timestamp, sentAt: self.now)
+      return Record(
+        number: state.sentCount, key: key, isTombstone: isTombstone, timestamp: timestamp, backdating: backdating, sentAt: self.now)
     }
-    return { offset in
+    return { offset, appendTime in
+      if appendTime != .none { self.board.count(.appendTimeStamped) } else if backdating > .zero { self.board.count(.recordBackdated) }
       self.board.count(.changeAcknowledged)
       let image: MetadataImage? = node.life?.broker?.appliedImage
       self.state.withLock { state in
@@ -100,6 +111,7 @@ final class ChangeCheck: Sendable {
         guard topicID == state.topicID, image?.topicID(Self.partition.topic) == topicID, sent.sentAt > state.lossAt else { return }
         var record: Record = sent
         record.offset = offset
+        if appendTime != .none { (record.timestamp, record.backdating) = (appendTime, nil) }
         record.isSynced = sent.sentAt > state.unsyncedAt + .milliseconds(200) && image.map { Self.syncs(node.id, by: $0) } == true
         state.records.append(record)
       }
@@ -122,6 +134,12 @@ final class ChangeCheck: Sendable {
     )
   }
 
+  /// The broker's log was deleted while it was not in the ISR.
+  func losesLog(_ node: NodeID) {
+    self.board.count(.logLost)
+    self.state.withLock { $0.lostLogs.append(node) }
+  }
+
   // MARK: - Elections
 
   /// Judges an election that can lose records, before any follower has truncated.
@@ -131,6 +149,11 @@ final class ChangeCheck: Sendable {
     else { return }
     if change.reason != .uncleanElection { self.board.count(.suspectsCompared) }
     self.state.withLock { state in
+      // After the faults, `electForOrphans` may have asked for it.
+      let isDuringFaults: Bool = self.now - .origin <= self.plan.calm + self.plan.trouble
+      if change.reason == .uncleanElection, isDuringFaults, !state.rights.allowsUncleanElection(image) {
+        return self.fail("broker \(change.after.leader) won an unclean election that no config allowed")
+      }
       let holdings: [Holding] = state.brokers.filter { change.after.isReplica($0.id) }.map { self.holding(of: $0, image) }
       guard change.partition.topicID == state.topicID, change.after.leaderEpoch > state.lossEpoch,
         let leader = holdings.first(where: { $0.node.id == change.after.leader && $0.isCurrent })
@@ -163,6 +186,7 @@ final class ChangeCheck: Sendable {
       let topicID: KafkaUUID? = image.topicID(Self.partition.topic)
       if topicID != state.topicID {
         (state.topicID, state.records, state.deletedEnd, state.lossEpoch, state.lossAt) = (topicID, [], .zero, .unknown, self.now)
+        state.lostLogs = []
       }
       state.rights.note(image, brokers: state.brokers, now: self.now)
       guard let partition = Self.registration(in: image) else { return }
@@ -177,14 +201,21 @@ final class ChangeCheck: Sendable {
         self.strikeOff(missingFrom: leader, in: partition.uncleanLeaderEpoch, &state)
       }
       if partition.leaderEpoch < state.lossEpoch { return }
-      let members: [NodeID] = (partition.inSyncReplicas + partition.eligibleLeaderReplicas).filter {
-        !partition.suspectReplicas.contains($0)
-      }
+      state.lostLogs.removeAll { partition.hasLeader && partition.inSyncReplicas.contains($0) }
+      let members: [NodeID] = self.members(of: partition, topicID).filter { !state.lostLogs.contains($0) }
       for holding in holdings where members.contains(holding.node.id) && !holding.node.isDiskNew {
         self.checkDurable(holding.node, state)
         if holding.isCurrent { self.checkRecords(holding, state) }
       }
     }
+  }
+
+  /// The ledger can know a later ISR than the image does, if every node that had read it has ended since.
+  private func members(of partition: PartitionImage, _ topicID: KafkaUUID?) -> [NodeID] {
+    var members: [NodeID] = partition.inSyncReplicas + partition.eligibleLeaderReplicas
+    let known: Ledger.InSync? = topicID.flatMap { self.ledger.inSync(of: TopicIDPartition($0, Self.partition.partition)) }
+    if let known, known.epoch > partition.partitionEpoch { members = known.replicas }
+    return members.filter { !partition.suspectReplicas.contains($0) }
   }
 
   private func holding(of node: SimNode, _ image: MetadataImage) -> Holding {
@@ -215,16 +246,19 @@ final class ChangeCheck: Sendable {
 
   private func noteDeletions(_ holdings: [Holding], _ state: inout State) {
     let error: Duration = self.plan.clocks.map { $0.error(at: self.now) }.reduce(.zero, max) + .milliseconds(2)
+    let lag: Duration = self.plan.clocks.map { .zero - $0.error(at: self.now) }.reduce(.zero, max)
     for index in state.records.indices where !state.records[index].mayBeDeleted {
       let record: Record = state.records[index]
-      let age: Duration = self.now - record.sentAt + error
+      // A broker's clock dates the arrival, and under `LogAppendTime` the record too.
+      let elapsed: Duration = self.now - record.sentAt + error
+      let age: DeletionRights.Age = .init(byTimestamp: elapsed + (record.backdating ?? lag), sinceArrival: elapsed + lag)
       let isObsolete: Bool = record.isTombstone || state.lastOfKey[record.key] != record.number
       state.records[index].mayBeDeleted =
         record.offset < state.deletableEnd || state.rights.mayExpire(age: age, laterCount: state.sentCount - record.number)
         || isObsolete
           && holdings.contains { [rights = state.rights] in
             ($0.start..<max($0.start, $0.end)).contains(record.offset) && !$0.has(record)
-              && rights.mayCompact(on: $0.node, age: age, now: self.now)
+              && rights.mayCompact(on: $0.node, age: age.byTimestamp, now: self.now)
           }
     }
   }

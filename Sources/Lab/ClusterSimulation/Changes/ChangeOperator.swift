@@ -12,6 +12,10 @@ import Wire
 final class ChangeOperator: Sendable {
   private struct State: Sendable {
     var generator: SeededGenerator
+    var routeGenerator: SeededGenerator
+    var route: ConfigRoute = .incrementalAlterConfigs
+    /// What the scene has set so far, which AlterConfigs has to repeat.
+    var sceneConfigs: [(name: String, value: String?)] = []
     var steps: ArraySlice<ChangeStep> = []
     /// The brokers by their numbers in the scene.
     var cast: [SimNode] = []
@@ -25,13 +29,26 @@ final class ChangeOperator: Sendable {
   private static let topicConfigs: [(name: String, value: String)] = [
     (Keys.topic.minInSyncReplicas.name, "2"), (Keys.topic.flushPolicy.name, "fsync"), (Keys.topic.cleanupPolicy.name, "delete"),
     (Keys.topic.retentionMs.name, "-1"), (Keys.topic.retentionBytes.name, "-1"), (Keys.topic.minInSyncRacks.name, "1"),
-    (Keys.topic.uncleanLeaderElectionEnable.name, "false"),
+    (Keys.topic.uncleanLeaderElectionEnable.name, "false"), (Keys.topic.messageTimestampAfterMaxMs.name, "\(Int64.max)"),
   ]
+  /// The keys that `ConfigRoute.inheritance` applies to, with the names of their defaults.
+  private static let inheritedKeys: [(name: String, brokerName: String)] = {
+    func names<Value>(_ key: TopicKey<Value>) -> (name: String, brokerName: String) { (key.name, key.brokerName) }
+    let topic: TopicKeys = Keys.topic
+    return [
+      names(topic.cleanupPolicy), names(topic.retentionMs), names(topic.retentionBytes), names(topic.deleteRetentionMs),
+      names(topic.minCompactionLagMs), names(topic.uncleanLeaderElectionEnable), names(topic.minInSyncRacks),
+      names(topic.messageTimestampType),
+    ]
+  }()
 
   private let cluster: SimCluster
   private let check: ChangeCheck
   private let admin: ChangeAdmin
   private let writer: ChangeWriter
+  private let varier: SettingVarier
+  private let offsets: OffsetChanger
+  private let transactions: HangingTransactions?
   private let state: Mutex<State>
 
   init?(_ cluster: SimCluster) {
@@ -40,26 +57,38 @@ final class ChangeOperator: Sendable {
     self.check = check
     self.admin = ChangeAdmin(cluster)
     self.writer = ChangeWriter(cluster, check: check)
-    self.state = Mutex(State(generator: SeededGenerator(seed: cluster.seed ^ 0xC4A_46E5)))
+    self.varier = SettingVarier(cluster, admin: self.admin)
+    self.offsets = OffsetChanger(cluster)
+    self.transactions = HangingTransactions(cluster)
+    self.state = Mutex(
+      State(generator: SeededGenerator(seed: cluster.seed ^ 0xC4A_46E5), routeGenerator: SeededGenerator(seed: cluster.seed ^ 0x2_007E)))
   }
 
   private var world: World { self.cluster.world }
   private var registration: PartitionImage? { self.cluster.metadataCheck.newest.flatMap(ChangeCheck.registration) }
 
-  func start() {
+  func start(in simulation: Simulation) {
     // While it is compacted, the topic has a backup. That has gaps, and goes with the topic.
     self.cluster.remoteCheck?.allowDeletion(of: Self.topic)
+    // A repair moves a replica only to a disk of known size.
+    for node in self.cluster.brokers { Self.fillDisk(of: node, percent: 10) }
     self.keepTopic()
     self.writer.start()
+    self.transactions?.start()
+    guard simulation.wait(self.cluster.plan.healing, "the topics' configs were not pinned", until: self.admin.pinTopics) else { return }
+    self.offsets.start()
   }
 
   func beginFaults() {
     self.state.withLock { $0.isPlaying = true }
+    self.varier.start()
     self.next()
   }
 
   func endFaults(in simulation: Simulation) {
     self.state.withLock { $0.isPlaying = false }
+    self.varier.stop()
+    for node in self.cluster.brokers { Self.fillDisk(of: node, percent: 10) }
     self.resetTopic()
     _ = simulation.wait(self.cluster.plan.healing, "the cluster's settings were not restored", until: self.admin.restoreSettings)
   }
@@ -75,6 +104,8 @@ final class ChangeOperator: Sendable {
       return
     }
     self.writer.stop()
+    guard self.offsets.audit(in: simulation) else { return }
+    self.transactions?.audit(in: simulation)
     self.state.withLock { $0.wantsTopic = false }
     _ = simulation.wait(timeout, "the cluster's settings were not restored, or \(Self.topic) was not deleted") {
       if self.registration != nil { self.admin.deleteTopic(Self.topic) }
@@ -120,9 +151,15 @@ final class ChangeOperator: Sendable {
       let count: Int = ChangeScene.drawCount
       let number: Int = state.sceneCount == 0 ? Int(self.cluster.seed % UInt64(count)) : Int.random(in: 0..<count, using: &state.generator)
       state.sceneCount += 1
-      let ending: [ChangeStep] = state.cast.indices.flatMap { [ChangeStep.start($0), .setCut($0, false), .setMaintenance($0, false)] }
-      let reset: [ChangeStep] = Self.topicConfigs.map { .set($0.name, $0.value) } + [.reassign([0, 1, 2]), .awaitInSync(3)]
-      state.steps = ArraySlice(ChangeScene.draw(number, using: &state.generator) + ending + reset)
+      let ending: [ChangeStep] = state.cast.indices.flatMap {
+        [ChangeStep.start($0), .setCut($0, false), .setMaintenance($0, false), .setDecommission($0, false), .setDiskFilled($0, false)]
+      }
+      let reset: [ChangeStep] =
+        [.setRoute(.incrementalAlterConfigs)] + Self.topicConfigs.map { .set($0.name, $0.value) }
+        + [.reassign([0, 1, 2]), .awaitInSync(3)]
+      let routes: [ConfigRoute] = [.incrementalAlterConfigs, .incrementalAlterConfigs, .alterConfigs, .inheritance, .inheritance]
+      let route: ConfigRoute = routes[Int.random(in: routes.indices, using: &state.routeGenerator)]
+      state.steps = ArraySlice([.setRoute(route)] + ChangeScene.draw(number, using: &state.generator) + ending + reset)
     }
     self.next()
   }
@@ -147,9 +184,10 @@ final class ChangeOperator: Sendable {
       self.world.after(.milliseconds(milliseconds)) { node.setDiskLatency(nil) }
     case .delayMetadata(let number, let milliseconds):
       self.broker(number).settings.disturbances.delayMetadata(of: self.broker(number), for: .milliseconds(milliseconds))
-    case .jumpClock(let number, let milliseconds):
-      let node: SimNode = self.broker(number)
-      node.settings.disturbances.jumpClock(of: node, by: .seconds(5 * 3_600), for: .milliseconds(milliseconds), in: self.cluster)
+    case .jumpClock(let number, let milliseconds): self.jumpClock(of: self.broker(number), hours: 5, for: milliseconds)
+    case .setClockBack(let number, let milliseconds): self.jumpClock(of: self.broker(number), hours: -5, for: milliseconds)
+    case .setDiskFilled(let number, let isFilled): Self.fillDisk(of: self.broker(number), percent: isFilled ? 90 : 10)
+    case .loseLog(let number): self.loseLog(on: self.broker(number))
     case .setCut(let number, let isCut):
       let (one, other): (Int, Int) = (self.broker(0).machine, self.broker(number).machine)
       for (from, to) in [(one, other), (other, one)] where from != to {
@@ -159,20 +197,50 @@ final class ChangeOperator: Sendable {
     }
   }
 
+  private func jumpClock(of node: SimNode, hours: Int, for milliseconds: Int64) {
+    node.settings.disturbances.jumpClock(of: node, by: .seconds(hours * 3_600), for: .milliseconds(milliseconds), in: self.cluster)
+  }
+
+  private static func fillDisk(of node: SimNode, percent: Int64) {
+    node.disk.setReportedSpace(DiskSpace(totalByteCount: 100 << 30, usableByteCount: (100 - percent) << 30))
+  }
+
+  /// Only while a running leader has the records too.
+  private func loseLog(on node: SimNode) {
+    guard let partition = self.registration, !partition.inSyncReplicas.contains(node.id),
+      self.cluster.node(partition.leader)?.servingBroker != nil, node.loseLog(of: ChangeCheck.partition)
+    else { return }
+    self.check.losesLog(node.id)
+  }
+
+  private func set(_ key: String, to value: String?) {
+    let (route, configs): (ConfigRoute, [(name: String, value: String?)]) = self.state.withLock { state in
+      state.sceneConfigs.append((key, value))
+      return (state.route, state.sceneConfigs)
+    }
+    if route == .alterConfigs { return self.admin.replace(.topic(Self.topic), configs) }
+    if route == .inheritance, let brokerName = Self.inheritedKeys.first(where: { $0.name == key })?.brokerName {
+      return self.admin.inherit(key, from: brokerName, value)
+    }
+    self.admin.alter(.topic(Self.topic), [(key, value)])
+  }
+
   private func request(_ step: ChangeStep) {
     switch step {
-    case .set(let key, let value): self.admin.alter(.topic(Self.topic), [(key, value)])
+    case .set(let key, let value): self.set(key, to: value)
+    case .setRoute(let route): self.state.withLock { ($0.route, $0.sceneConfigs) = (route, []) }
     case .setDefault(let key, let value): self.admin.alter(.defaultBroker, [(key, value)])
     case .setOnBroker(let number, let key, let value): self.admin.alter(.broker(self.broker(number).id), [(key, value)])
     case .setOthersMinimum(let value):
       for topic in self.cluster.plan.clientTopics where !topic.isUnclean {
         self.admin.alter(.topic(topic.name), [(Keys.topic.minInSyncReplicas.name, "\(value)")])
       }
-    case .vary:
-      self.vary(.topic(Self.topic), ChangeTable.topicKeys)
-      self.vary(.defaultBroker, ChangeTable.brokerKeys)
+    case .vary: self.varier.varyKeys()
     case .setEligible(let isOn): self.admin.setEligible(isOn)
     case .setMaintenance(let number, let isOn): self.admin.setMaintenance(of: self.broker(number).id, isOn)
+    case .setDecommission(let number, let isOn): self.admin.setDecommission(of: self.broker(number).id, isOn)
+    case .drain(let number): self.admin.drain(self.broker(number).id)
+    case .giveUp(let number): self.admin.giveUp(ChangeCheck.partition, on: self.broker(number).id)
     case .reassign(let numbers):
       let count: Int = self.state.withLock { $0.cast.count }
       self.admin.reassign(ChangeCheck.partition, to: numbers.filter { $0 < count }.map { self.broker($0).id })
@@ -189,13 +257,5 @@ final class ChangeOperator: Sendable {
     case .recreateTopic: self.admin.deleteTopic(Self.topic)
     default: break
     }
-  }
-
-  private func vary(_ resource: ConfigResource, _ rows: [(name: String, row: ChangeTable.Row)]) {
-    let choices: [(String, String?)] = rows.flatMap { name, row -> [(String, String?)] in
-      guard case .values(let values) = row else { return [] }
-      return values.map { (name, $0) } + [(name, nil)]
-    }
-    self.admin.alter(resource, [choices[self.state.withLock { Int.random(in: choices.indices, using: &$0.generator) }]])
   }
 }

@@ -12,10 +12,18 @@ enum ChangeStep: Sendable {
   case slowDisk(Int, Int64)
   case delayMetadata(Int, Int64)
   case jumpClock(Int, Int64)
+  case setClockBack(Int, Int64)
+  /// Other files take 90% of the broker's volume, or are deleted again.
+  case setDiskFilled(Int, Bool)
+  /// Deletes the log from a stopped broker that has left the ISR.
+  case loseLog(Int)
+  case giveUp(Int)
   /// Cuts the link between this broker and broker 0, or restores it.
   case setCut(Int, Bool)
   /// A config of the operator's topic. Nil deletes it.
   case set(String, String?)
+  /// How the following `set` steps are sent.
+  case setRoute(ConfigRoute)
   case setDefault(String, String?)
   case setOnBroker(Int, String, String?)
   /// `min.insync.replicas` of a topic that the other clients use.
@@ -24,6 +32,9 @@ enum ChangeStep: Sendable {
   case vary
   case setEligible(Bool)
   case setMaintenance(Int, Bool)
+  case setDecommission(Int, Bool)
+  /// Reassigns all partitions away from the broker.
+  case drain(Int)
   case reassign([Int])
   case cancelReassignment
   case electPreferred
@@ -36,6 +47,14 @@ enum ChangeStep: Sendable {
   case awaitInSync(Int)
 }
 
+/// How a config reaches the operator's topic.
+enum ConfigRoute: Sendable {
+  case incrementalAlterConfigs
+  case alterConfigs
+  /// As a cluster default, with the topic's override deleted.
+  case inheritance
+}
+
 /// Sequences that change something at a moment that matters, such as a short ISR or an offline partition. A run plays them with steps
 /// dropped and added at random, and amid the other faults.
 enum ChangeScene {
@@ -44,12 +63,15 @@ enum ChangeScene {
   private static let cleanup: String = Keys.topic.cleanupPolicy.name
   private static let retention: String = Keys.topic.retentionMs.name
   private static let unclean: String = Keys.topic.uncleanLeaderElectionEnable.name
+  private static let timestampType: String = Keys.topic.messageTimestampType.name
+  private static let fromArrival: String = Keys.topic.retentionFromArrival.name
 
   /// Leaves broker 0 in the ISR, and broker 1 in the ELR.
   private static let shrink: [ChangeStep] = [.set(minimum, "2"), .kill(2), .awaitInSync(2), .wait(300), .kill(1), .awaitInSync(1)]
   private static let unsynced: [ChangeStep] = [.set(flush, "os"), .wait(800)]
 
-  static let all: [[ChangeStep]] = Self.ofReplication + Self.ofElections + Self.ofDeletion + Self.ofAssignment + [Self.deletionAndPowerLoss]
+  static let all: [[ChangeStep]] =
+    Self.ofReplication + Self.ofElections + Self.ofDeletion + Self.ofAssignment + [Self.deletionAndPowerLoss] + Self.ofAge + Self.ofRemoval
 
   private static let ofReplication: [[ChangeStep]] = [
     [
@@ -107,6 +129,32 @@ enum ChangeScene {
       .wait(1_000), .start(2), .start(1), .start(0), .wait(2_000),
     ]
 
+  /// A young segment shields those behind it from retention, so each deletes the records from before its change.
+  private static let ofAge: [[ChangeStep]] = [
+    [
+      .set(timestampType, "LogAppendTime"), .set(retention, "1800000"), .wait(300), .setClockBack(0, 2_500), .wait(1_500),
+      .deleteRecords(thenCutPower: nil), .wait(1_800), .stop(0), .wait(1_000),
+    ],
+    [
+      .set(fromArrival, "true"), .set(retention, "1800000"), .wait(1_500), .deleteRecords(thenCutPower: nil), .wait(800), .kill(0),
+      .wait(1_500), .start(0), .wait(1_000),
+    ],
+  ]
+
+  private static let ofRemoval: [[ChangeStep]] = [
+    [
+      .setDecommission(1, true), .wait(100), .drain(1), .kill(0), .wait(1_500), .start(0), .drain(1), .wait(1_500), .stop(1), .wait(500),
+      .unregister(1), .wait(500),
+    ],
+    [
+      .setDefault(Keys.repair.delayMs.name, "300"), .setCut(3, true), .setDiskFilled(1, true), .wait(2_200), .kill(2), .setCut(3, false),
+      .wait(1_000), .cutPower(0), .wait(1_000),
+    ],
+    [.wait(2_000)] + shrink + [
+      .loseLog(1), .kill(0), .wait(300), .start(1), .wait(1_200), .giveUp(1), .wait(1_000), .start(0), .wait(1_000),
+    ],
+  ]
+
   /// How many numbers `draw` is called with.
   static var drawCount: Int { Self.all.count + 3 }
 
@@ -132,19 +180,21 @@ enum ChangeScene {
     let faults: [ChangeStep] = [
       .kill(broker), .cutPower(broker), .stop(broker), .start(broker), .start(broker), .start(broker), .pause(broker, length),
       .delayMetadata(broker, length), .delayMetadata(broker, length), .jumpClock(broker, length), .setCut(broker, flag),
+      .setClockBack(broker, length),
     ]
     let topicConfigs: [(String, [String?])] = [
       (minimum, ["1", "2", "3", nil]), (flush, ["os", "fsync", nil]), (cleanup, ["delete", "compact", "compact,delete"]),
       (retention, ["-1", "2000", "1800000"]), (Keys.topic.retentionBytes.name, ["-1", "4000"]), (unclean, ["true", "false"]),
       (Keys.topic.minInSyncRacks.name, ["1", "2", "3", nil]), (Keys.topic.deleteRetentionMs.name, ["0", "1000", nil]),
-      (Keys.topic.minCompactionLagMs.name, ["0", "5000"]),
+      (Keys.topic.minCompactionLagMs.name, ["0", "5000"]), (timestampType, ["LogAppendTime", "CreateTime", nil]),
+      (fromArrival, ["true", "false"]),
     ]
     let configs: [ChangeStep] = (topicConfigs + topicConfigs.prefix(2)).map { ChangeStep.set($0.0, any($0.1)) }
     let operations: [ChangeStep] = [
       .setDefault(minimum, any(["1", "2", "3"])), .setDefault(flush, any(["os", nil])), .setOnBroker(broker, flush, any(["os", nil])),
       .setOthersMinimum(any([1, 2, 3])), .vary, .vary, .vary, .setEligible(flag), .setMaintenance(broker, flag),
       .reassign(any([[0, 1], [1, 3], [3, 2, 1], [0, 1, 2, 3], [2, 3, 0]])), .cancelReassignment, .electPreferred, .unregister(broker),
-      .deleteRecords(thenCutPower: nil), .recreateTopic,
+      .deleteRecords(thenCutPower: nil), .recreateTopic, .setDecommission(broker, flag), .drain(broker), .giveUp(broker),
     ]
     return any(faults + configs + operations)
   }

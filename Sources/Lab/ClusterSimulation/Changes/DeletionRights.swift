@@ -4,10 +4,17 @@ import ConfigCore
 import Metadata
 import Model
 
-/// What the configs of the last moments allow retention and compaction to delete from the topic of `ChangeOperator`.
+/// What the configs of the last moments allow retention, compaction and elections to delete from the topic of `ChangeOperator`.
 struct DeletionRights: Sendable {
+  /// How old a record can seem by the clocks that have not jumped.
+  struct Age: Sendable {
+    var byTimestamp: Duration
+    var sinceArrival: Duration
+  }
+
   private struct Sample: Sendable {
     var time: Instant
+    /// With the inherited values.
     var configs: ConfigValues
   }
 
@@ -19,6 +26,18 @@ struct DeletionRights: Sendable {
   private var samples: [Sample] = []
   private var compactsUntil: [NodeID: Instant] = [:]
 
+  private static func configs(in image: MetadataImage) -> ConfigValues {
+    var configs: ConfigValues = image.configs(of: .topic(ChangeCheck.partition.topic))
+    let defaults: ConfigValues = image.configs(of: .defaultBroker)
+    func inherit<Value>(_ key: TopicKey<Value>) { configs[key.name] = configs[key.name] ?? defaults[key.brokerName] }
+    inherit(Keys.topic.cleanupPolicy)
+    inherit(Keys.topic.retentionMs)
+    inherit(Keys.topic.retentionBytes)
+    inherit(Keys.topic.minCompactionLagMs)
+    inherit(Keys.topic.uncleanLeaderElectionEnable)
+    return configs
+  }
+
   private static func policy(_ configs: ConfigValues) -> String { configs[Keys.topic.cleanupPolicy.name] ?? "delete" }
 
   private static func limit(_ key: String, _ configs: ConfigValues) -> Int64? {
@@ -26,25 +45,29 @@ struct DeletionRights: Sendable {
   }
 
   mutating func note(_ image: MetadataImage, brokers: [SimNode], now: Instant) {
-    let topic: ConfigResource = .topic(ChangeCheck.partition.topic)
     self.samples.removeAll { $0.time + Self.grace < now }
-    self.samples.append(Sample(time: now, configs: image.configs(of: topic)))
+    self.samples.append(Sample(time: now, configs: Self.configs(in: image)))
     let compacts: Bool = self.samples.contains { Self.policy($0.configs).contains("compact") }
     for node in brokers {
       // A replica that is down may finish a swap at its next start.
       let mayCompact: Bool =
-        node.servingBroker.map { compacts && Self.policy($0.appliedImage.configs(of: topic)).contains("compact") }
+        node.servingBroker.map { compacts && Self.policy(Self.configs(in: $0.appliedImage)).contains("compact") }
         ?? (compacts || self.compactsUntil[node.id].map { now <= $0 } == true)
       if mayCompact { self.compactsUntil[node.id] = now + .milliseconds(250) }
     }
   }
 
-  /// - Parameters:
-  ///   - age: by the fastest clock that has not jumped.
-  ///   - laterCount: how many records were sent after it.
-  func mayExpire(age: Duration, laterCount: Int) -> Bool {
+  /// - Parameter image: the controller's, which can be ahead of the last sample.
+  func allowsUncleanElection(_ image: MetadataImage) -> Bool {
+    (self.samples.map(\.configs) + [Self.configs(in: image)]).contains { $0[Keys.topic.uncleanLeaderElectionEnable.name] == "true" }
+  }
+
+  /// - Parameter laterCount: how many records were sent after it.
+  func mayExpire(age: Age, laterCount: Int) -> Bool {
     self.samples.contains { sample in
       guard Self.policy(sample.configs).contains("delete") else { return false }
+      let isFromArrival: Bool = sample.configs[Keys.topic.retentionFromArrival.name] == "true"
+      let age: Duration = isFromArrival ? min(age.byTimestamp, age.sinceArrival) : age.byTimestamp
       return Self.limit(Keys.topic.retentionMs.name, sample.configs).map { age.wholeMilliseconds >= $0 } == true
         || Self.limit(Keys.topic.retentionBytes.name, sample.configs).map { Int64(laterCount) * Self.batchByteCountMax >= $0 } == true
     }

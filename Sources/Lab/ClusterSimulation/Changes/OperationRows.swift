@@ -11,15 +11,12 @@ extension ChangeTable {
       names: [MirrorVersion.feature, RacksVersion.feature, SecurityVersion.feature, TieringVersion.feature, "apus.schemas.version"],
       .harmless("The first use of the feature raises it, and it never falls. It only restricts which nodes may register."))
     table.add(names: ["streams.version"], .harmless("Apus keeps the level, but does not serve the protocol."))
+    // The controller rejects the downgrades that would cross 30, 32 or 33.
+    table.add(names: [MetadataVersion.feature], .values(["23", "27", "29", "30", "31", "32", "33"]))
+    table.add(names: [TransactionVersion.feature, GroupFeatures.share.name], .values(["0", "1", "2"]))
     table.add(
-      names: [MetadataVersion.feature],
-      .notSimulated("Every simulated cluster keeps the initial level. See Tests/Unit/MetadataTests/FeatureTests.swift."))
-    table.add(
-      names: [TransactionVersion.feature],
-      .notSimulated("The producers use both protocols, but the level stays. See Tests/Differential/cases_cluster.py."))
-    table.add(
-      names: [GroupFeatures.consumer.name, GroupFeatures.share.name],
-      .notSimulated("A lower level turns a protocol off in an adopted cluster. See Tests/Unit/MetadataTests/MigrationTests.swift."))
+      names: [GroupFeatures.consumer.name],
+      .harmless("Only an adopted cluster can change it. Level 0 rejects the protocol's requests, and deletes nothing."))
     return table.rows
   }
 
@@ -32,29 +29,18 @@ extension ChangeTable {
     table.add(names: ["migrate finalize"], .elsewhere("The `adopted` condition sends the command's request."))
     table.add(names: ["log levels"], .harmless("They only change what a node logs."))
 
-    table.add(names: ["cluster maintenance"], .step)
-    table.add(
-      names: ["cluster decommission"],
-      .notSimulated("No simulated operator sends its tagged field. See Tests/Cluster/test_decommission.py."))
-    table.add(
-      names: ["storage give-up"], .notSimulated("It abandons records, which the checkers reject. See Tests/Cluster/test_mistakes.py."))
-    table.add(
-      names: ["cluster bucket discard"], .notSimulated("No simulated operator discards objects. See Tests/Recovery/test_bucket.py."))
-    table.add(
-      names: ["txn abort"],
-      .notSimulated("Only coordinators write markers in the simulator. See Tests/Cluster/test_transaction_commands.py."))
-    table.add(
-      names: ["group reset-offsets"],
-      .notSimulated("The checkers require that committed offsets never fall. See Tests/Cluster/test_groups.py."))
-    table.add(names: ["mirror delete"], .notSimulated("No simulated operator deletes a mirror. See Tests/Mirrors/test_sites.py."))
+    table.add(names: ["cluster maintenance", "cluster decommission", "storage give-up"], .step)
+    table.add(names: ["cluster bucket discard"], .elsewhere("`SettingVarier` names live topics, whose objects must stay."))
+    table.add(names: ["txn abort"], .elsewhere("`HangingTransactions` sends its markers, and `SimWriter` its InitProducerId."))
+    table.add(names: ["group reset-offsets"], .elsewhere("`OffsetChanger` sends the command's requests."))
+    table.add(names: ["mirror delete"], .elsewhere("`MirrorChangeDrill` sends the command's request."))
     table.add(names: ["mirror recover"], .notSimulated("The command itself writes the records. See Tests/Recovery/test_saved_copy.py."))
 
-    let offline: String = "The command changes a stopped node's files, and commands do not run in the simulator."
-    table.add(names: ["quorum recover"], .notSimulated("\(offline) See Tests/Cluster/test_quorum_recovery.py."))
-    table.add(names: ["storage restore"], .notSimulated("\(offline) See Tests/Cluster/test_strays.py."))
-    table.add(names: ["storage detach"], .notSimulated("\(offline) See Tests/Cluster/test_mistakes.py."))
-    table.add(names: ["log seal", "log compact"], .notSimulated("\(offline) See Tests/Clients/test_storage.py."))
-    table.add(names: ["migrate export"], .notSimulated("\(offline) See Tests/Migration/test_export.py."))
+    table.add(names: ["quorum recover"], .offline(test: "Tests/Cluster/test_quorum_recovery.py"))
+    table.add(names: ["storage restore"], .offline(test: "Tests/Cluster/test_strays.py"))
+    table.add(names: ["storage detach"], .offline(test: "Tests/Cluster/test_mistakes.py"))
+    table.add(names: ["log seal", "log compact"], .offline(test: "Tests/Clients/test_storage.py"))
+    table.add(names: ["migrate export"], .offline(test: "Tests/Migration/test_export.py"))
     return table.rows
   }
 }

@@ -12,9 +12,7 @@ extension ChangeTable {
     table.add([metrics.metrics, metrics.intervalMs, metrics.match], .harmless("It only selects the metrics that clients push."))
     for key in QuotaKey.allCases { table.add(names: [key.rawValue], Self.row(ofQuota: key)) }
     for key in MirrorSettings.Key.allCases { table.add(names: [key.rawValue], Self.row(ofMirrorKey: key)) }
-    table.add(
-      names: [ConfigOverrides.prefix + "*"],
-      .notSimulated("The checkers expect a copy to equal its source. See Tests/Mirrors/test_vendors.py."))
+    table.add(names: [ConfigOverrides.prefix + "*"], .elsewhere("`MirrorChangeDrill` sets and removes an override of `retention.ms`."))
     return table.rows
   }
 
@@ -23,15 +21,16 @@ extension ChangeTable {
     table.add(
       [group.consumerHeartbeatIntervalMs, group.consumerSessionTimeoutMs, group.shareHeartbeatIntervalMs, group.shareSessionTimeoutMs],
       .harmless("It only decides when a silent member is removed."))
-    table.add(
-      [group.shareRecordLockDurationMs, group.sharePartitionMaxRecordLocks, group.shareRenewAcknowledgeEnable],
-      .notSimulated("`QueueCheck` assumes fixed limits for locks. See Tests/Differential/cases_shares.py."))
-    table.add(
-      [group.shareAutoOffsetReset, group.shareIsolationLevel, group.shareDeliveryCountLimit],
-      .notSimulated("`QueueCheck` assumes one rule for which records are delivered. See Tests/Shares/test_share_consumer.py."))
-    table.add(
-      [group.deadLetterTopicName, group.deadLetterCopyRecord],
-      .notSimulated("The `share-groups` condition sets it once, and expects every dead letter. See Tests/Shares/test_dead_letters.py."))
+    // `QueueCheck` relies on locks of at least 1 s, and on at most four deliveries.
+    table.add([group.shareRecordLockDurationMs], .valuesOn(.shareGroup, ["2000", nil]))
+    table.add([group.shareDeliveryCountLimit], .valuesOn(.shareGroup, ["2", "3", nil]))
+    table.add([group.sharePartitionMaxRecordLocks], .valuesOn(.shareGroup, ["300", nil]))
+    table.add([group.shareRenewAcknowledgeEnable], .valuesOn(.shareGroup, ["false", nil]))
+    table.add([group.shareAutoOffsetReset], .valuesOn(.shareGroup, ["latest", "by_duration:PT1S", "earliest"]))
+    table.add([group.shareIsolationLevel], .valuesOn(.shareGroup, ["read_committed", nil]))
+    // No letter can be written to the first, so its records must stay unfinished.
+    table.add([group.deadLetterTopicName], .valuesOn(.shareGroup, ["dlq.missing", QueueWorkload.deadLetterTopic]))
+    table.add([group.deadLetterCopyRecord], .harmless("It only decides whether a dead letter repeats a record, which stays in its log."))
 
     table.add(names: ["consumer.assignment.interval.ms", "consumer.assignor.offload.enable"], .harmless(Self.noEffect))
     table.add(names: ["share.assignment.interval.ms", "share.assignor.offload.enable"], .harmless(Self.noEffect))
@@ -61,7 +60,7 @@ extension ChangeTable {
     case .interval:
       return .harmless("It only decides how often topics, configs, ACLs and group offsets are compared with the source.")
     case .source, .topics, .excludedTopics, .groups:
-      return .notSimulated("A simulated mirror keeps the value that it was created with. See Tests/Mirrors/test_copying.py.")
+      return .elsewhere("`MirrorChangeDrill` changes it while a topic is being copied.")
     case .replicationFactor:
       return .harmless("It only gives the replication factor of copies that are created later.")
     }

@@ -6,6 +6,7 @@ extension ChangeTable {
     var table = Builder()
     table.add([topic.minInSyncReplicas, topic.minInSyncRacks, topic.flushPolicy, topic.uncleanLeaderElectionEnable], .step)
     table.add([topic.cleanupPolicy, topic.retentionMs, topic.retentionBytes, topic.deleteRetentionMs, topic.minCompactionLagMs], .step)
+    table.add([topic.messageTimestampType, topic.retentionFromArrival], .step)
 
     table.add([topic.segmentBytes], .values(["512", "2048", "16384"]))
     table.add([topic.internalSegmentBytes], .values(["1024", "4096"]))
@@ -21,6 +22,8 @@ extension ChangeTable {
     // The leader compresses a batch once and keeps its timestamps, so all replicas store the same bytes.
     table.add([topic.compressionType], .values(["uncompressed", "gzip", "snappy", "lz4", "zstd"]))
     table.add([topic.compressionGzipLevel, topic.compressionLz4Level, topic.compressionZstdLevel], .values(["1", "3"]))
+    table.add([topic.segmentZstdRecompress], .values(["false", "true"]))
+    table.add([topic.messageTimestampAfterMaxMs], .values(["1000", "3600000"]))
     table.add([topic.recordsValidation], .values(["batch", "records"]))
     table.add([topic.maxMessageBytes], .values(["1024", "2097152"]))
     table.add([topic.flushMessages], .values(["1", "5", "100"]))
@@ -34,9 +37,11 @@ extension ChangeTable {
     table.add([topic.leaderRacks], .values(["", "a", "c,b"]))
     table.add([topic.remoteLogUploadIntervalMs], .values(["-1", "0", "1500"]))
 
+    table.add([topic.localRetentionMs, topic.localRetentionBytes], .valuesOn(.tieredTopic, ["-2", "0", "700", nil, nil]))
+    table.add([topic.errorsDeadletterqueueGroupEnable], .valuesOn(.deadLetterTopic, ["false", "true"]))
+
     table.add(
-      [topic.remoteStorageEnable, topic.remoteLogDeleteOnDisable, topic.localRetentionBytes],
-      .elsewhere("The `recovery` load turns tiering off and on again."))
+      [topic.remoteStorageEnable, topic.remoteLogDeleteOnDisable], .elsewhere("The `recovery` load turns tiering off and on again."))
     table.add([topic.remoteLogCopyDisable], .elsewhere("The `tiered-storage` condition sets it between the elections of `unclean`."))
     table.add([topic.remoteRestoreSource, topic.remoteRestorePartitions], .elsewhere("The `recovery` load restores topics from a backup."))
 
@@ -48,25 +53,6 @@ extension ChangeTable {
     table.add([topic.maxDecompressedMessageBytes, topic.remoteCopyLagBytes, topic.remoteCopyLagMs], .harmless(Self.noEffect))
     table.add(
       [topic.messageDownconversionEnable, topic.messageFormatVersion, topic.messageTimestampDifferenceMaxMs], .harmless(Self.noEffect))
-
-    table.add(
-      [topic.messageTimestampType],
-      .notSimulated("The checkers identify a record by its producer's timestamp. See Tests/Differential/cases_produce.py."))
-    table.add(
-      [topic.messageTimestampAfterMaxMs],
-      .notSimulated("It dates damaged segments, but would reject skewed clients. See Tests/Unit/StorageTests/UnreadableAgeTests.swift."))
-    table.add(
-      [topic.retentionFromArrival],
-      .notSimulated("The checkers take a record's age from its timestamp. See Tests/Mirrors/test_vendors.py."))
-    table.add(
-      [topic.segmentZstdRecompress],
-      .notSimulated("Each replica rewrites batches by itself, and the checkers compare their bytes. See Tests/Clients/test_storage.py."))
-    table.add(
-      [topic.localRetentionMs],
-      .notSimulated("The `tiered-storage` condition checks one value for a whole run. See Tests/Tiering/test_visibility.py."))
-    table.add(
-      [topic.errorsDeadletterqueueGroupEnable],
-      .notSimulated("The `share-groups` condition sets it once, and expects every dead letter. See Tests/Shares/test_dead_letters.py."))
     return table.rows
   }
 }

@@ -139,7 +139,9 @@ struct LeaderPolicyCheck {
       let mode = plan.balancesLoad ? "load" : "count"
       return [Keys.leaderPolicy.balanceMode.line(mode), Keys.leaderPolicy.balanceMaxMovesPerMinute.line(Self.movesPerMinute)]
     }
-    return [Keys.leaderPolicy.brokerLoadReportEnable.line(false)]
+    // The reports also say how full the disks are.
+    let keys: LeaderPolicyKeys = Keys.leaderPolicy
+    return [plan.hasChanges ? keys.slowBrokerDetectionEnable.line(false) : keys.brokerLoadReportEnable.line(false)]
       + (plan.faults.kinds.contains(.upkeep) ? [] : [Keys.cluster.leaderImbalanceCheckIntervalSeconds.line(300)])
   }
 }

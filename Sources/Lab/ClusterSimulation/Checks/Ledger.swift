@@ -58,7 +58,8 @@ final class Ledger: Sendable {
     var lastLeadership: [TopicPartition: Instant] = [:]
     /// When a broker left the ISR that the controller knew to live.
     var reliefs: [TopicPartition: [NodeID: Instant]] = [:]
-    var inSync: [TopicPartition: InSync] = [:]
+    /// By ID, because the epochs of a topic that is created again begin at 0.
+    var inSync: [TopicIDPartition: InSync] = [:]
     /// Until when connections to a live broker are refused.
     var refusals: [NodeID: Instant] = [:]
     /// Since when a broker has known that another leads, and in which epoch.
@@ -238,14 +239,17 @@ final class Ledger: Sendable {
   private static var newsMax: Duration { .seconds(1) }
 
   /// A leader or the controller says who is in sync by what is committed. Told as it happens, since both may be gone before anybody looks.
-  func isInSync(_ partition: TopicPartition, in epoch: PartitionEpoch, _ replicas: [NodeID]) {
+  func isInSync(_ partition: TopicIDPartition, in epoch: PartitionEpoch, _ replicas: [NodeID]) {
     self.state.withLock { state in
       if let known = state.inSync[partition], known.epoch >= epoch { return }
       state.inSync[partition] = InSync(epoch: epoch, replicas: replicas)
     }
   }
 
-  func inSync(of partition: TopicPartition) -> InSync? { self.state.withLock { $0.inSync[partition] } }
+  func inSync(of partition: TopicIDPartition) -> InSync? { self.state.withLock { $0.inSync[partition] } }
+
+  /// Nil if the node has not reported that it created the partition.
+  func topicID(of partition: TopicPartition, on node: NodeID) -> KafkaUUID? { self.state.withLock { $0.topicIDs[partition]?[node] } }
 
   /// All that was sent to a partition, in the order of producers and numbers.
   func batches(of partition: TopicPartition) -> [Batch] {

@@ -27,7 +27,8 @@ struct ReplicaCheck: Sendable {
         var inSync = Ledger.InSync(epoch: partition.partitionEpoch, replicas: partition.inSyncReplicas)
         // The controller does not elect a replica whose directory is absent.
         var eligible: [NodeID] = partition.eligibleLeaderReplicas.filter { image.hasOnline(partition.directory(of: $0), $0) }
-        if let known = self.cluster.ledger.inSync(of: name), known.epoch > inSync.epoch { (inSync, eligible) = (known, []) }
+        let known: Ledger.InSync? = self.cluster.ledger.inSync(of: TopicIDPartition(registered.id, name.partition))
+        if let known, known.epoch > inSync.epoch { (inSync, eligible) = (known, []) }
         for replica in inSync.replicas + eligible {
           // Whose disk was replaced is in sync until the controller hears of it.
           guard let node = self.cluster.node(replica), !node.isDiskNew else { continue }

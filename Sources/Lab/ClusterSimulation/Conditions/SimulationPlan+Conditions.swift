@@ -77,6 +77,7 @@ extension SimulationPlan {
     // The operator cuts the power. Only `ChangeCheck` knows what a topic without syncs may lose then.
     for index in self.topics.indices { self.topics[index].flushPolicy = "fsync" }
     self.upkeep = [Keys.log.retentionCheckIntervalMs.line(300), Keys.cluster.reassignmentTargetTimeoutMs.line(1_000)] + self.upkeep
+    self.upkeep += [Keys.requests.producerIDExpirationCheckIntervalMs.line(300), Keys.shares.minRecordLockDurationMs.line(1_000)]
   }
 
   /// Keeps one ordinary topic of three partitions. With more of them, the time of their syncs would hide that of a failover.

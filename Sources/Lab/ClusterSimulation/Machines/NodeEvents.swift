@@ -42,8 +42,8 @@ struct NodeEvents: BrokerEvents {
       let image = self.node.life?.broker?.controller.image
       self.node.ledger.leads(partition, of: image?.topicID(partition.topic), in: epoch, self.node.id, now: self.node.world.now)
       // The ISR that it begins with: the controller that decided it may have ended before it told, and all may end before the next look.
-      if let image, let known = image.topic(partition.topic)?[partition.partition] {
-        self.node.ledger.isInSync(partition, in: known.partitionEpoch, known.inSyncReplicas)
+      if let image, let topic = image.topic(partition.topic), let known = topic[partition.partition] {
+        self.node.ledger.isInSync(TopicIDPartition(topic.id, partition.partition), in: known.partitionEpoch, known.inSyncReplicas)
         if known.leaderEpoch == epoch, Self.relievesTheLiving(known.reason) {
           // The reason may be that of a later change. Who was fenced has nothing but its lease to go by.
           let unexcused = known.inSyncReplicas + image.brokers.filter { $0.isFenced }.map { $0.nodeID }
@@ -53,7 +53,10 @@ struct NodeEvents: BrokerEvents {
     case .partitionOffline: self.node.board.count(.offlinePartition)
     case .controller(let event): self.count(event)
     case .replica(let partition, .inSyncReplicasChanged(let replicas, let epoch)):
-      self.node.ledger.isInSync(partition, in: epoch, replicas)
+      let applied: KafkaUUID? = self.node.life?.broker?.appliedImage.topicID(partition.topic)
+      guard let topicID = self.node.ledger.topicID(of: partition, on: self.node.id) ?? applied else { return }
+      self.node.ledger.isInSync(TopicIDPartition(topicID, partition.partition), in: epoch, replicas)
+    case .replicaGivenUp: self.node.board.count(.replicaGivenUp)
     case .logDirectoryFailed: self.node.board.count(.directoryFailed)
     case .replicaHeld: self.node.board.count(.heldReplica)
     case .logDirectoryReplaced(_, isOldCopy: true, _): self.node.board.count(.oldCopyFound)
@@ -100,7 +103,7 @@ struct NodeEvents: BrokerEvents {
     case .handingOver: self.node.board.count(.controllerHandover)
     case .snapshotLoaded: self.node.board.count(.snapshotLoaded)
     case .partitionChanged(let partition, let change):
-      self.node.ledger.isInSync(partition, in: change.after.partitionEpoch, change.after.inSyncReplicas)
+      self.node.ledger.isInSync(change.partition, in: change.after.partitionEpoch, change.after.inSyncReplicas)
       guard let before = change.before else { return }
       self.node.settings.plan.racks?.check(change, of: partition, on: self.node)
       PartitionChangeCheck(change, of: partition, on: self.node)?.run()
@@ -113,6 +116,7 @@ struct NodeEvents: BrokerEvents {
         }
       }
       if change.reason == .unreachableLeader { self.node.board.count(.unreachableLeaderMove) }
+      if change.reason == .reassignmentCompleted, before.repairReason == .fullDiskRepair { self.node.board.count(.fullDiskRepair) }
       if change.reason == .loadBalance { self.node.board.count(.loadMove) }
       if change.reason == .slowBroker {
         self.node.board.count(.slowBrokerMove)

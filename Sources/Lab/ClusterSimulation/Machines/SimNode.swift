@@ -295,9 +295,9 @@ final class SimNode: Sendable {
   /// It may be the only one that knows a change to be committed, and have acted on it: deleted a replica that was moved away.
   private func noteInSyncReplicas() {
     guard let image = self.life?.broker?.controller.image else { return }
-    for name in self.settings.plan.topics.flatMap({ $0.partitions }) {
-      guard let partition = image.topic(name.topic)?[name.partition] else { continue }
-      self.ledger.isInSync(name, in: partition.partitionEpoch, partition.inSyncReplicas)
+    for name in self.settings.plan.topics.flatMap({ $0.partitions }) + [ChangeCheck.partition] {
+      guard let topic = image.topic(name.topic), let partition = topic[name.partition] else { continue }
+      self.ledger.isInSync(TopicIDPartition(topic.id, name.partition), in: partition.partitionEpoch, partition.inSyncReplicas)
     }
   }
 
@@ -375,6 +375,23 @@ final class SimNode: Sendable {
     self.state.withLock { ($0.isDiskNew, $0.hasChangedDisk) = (true, true) }
     self.recoveryCheck.forgetAll()
     self.deletionCheck.forget()
+  }
+
+  /// Deletes a log from the disk of a stopped node. False, and no change, unless a checkpoint lets the next process notice that.
+  func loseLog(of partition: TopicPartition) -> Bool {
+    let home: String? = self.settings.plan.directories.paths.first { path in
+      let text: String = String(decoding: self.disk.contents(of: "\(path)/\(LogDirectoryFile.highWatermarks)") ?? [], as: UTF8.self)
+      return self.disk.edition(of: "\(path)/\(partition)") != nil && CheckpointText.offsets(of: text)?[partition] ?? .zero > .zero
+    }
+    guard self.life == nil, !self.disk.isInTrouble, let home else { return false }
+    self.disk.keepPower()
+    do {
+      try self.disk.removeTree("\(home)/\(partition)")
+      try self.disk.syncDirectory(home)
+    } catch { self.board.violate(.process, "the operator's disk operation failed: \(error)") }
+    self.board.record(.fault("loses its log of \(partition)"), self.subject)
+    self.state.withLock { $0.hasChangedDisk = true }
+    return true
   }
 
   /// Another machine with this node's ID and an empty disk.

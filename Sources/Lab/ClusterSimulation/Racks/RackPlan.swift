@@ -9,7 +9,7 @@ struct RackPlan: Sendable {
   private static let names: [String] = ["a", "b", "c"]
   static let repairsMax: Int = 2
 
-  let preferred: [String]
+  private(set) var preferred: [String]
   let repairDelayMilliseconds: UInt64
 
   init(seed: UInt64) {
@@ -37,6 +37,15 @@ struct RackPlan: Sendable {
 
   func outranksFirstReplica(_ partition: PartitionImage) -> Bool { self.rank(partition.leader) < self.rank(partition.assignedReplicas[0]) }
 
+  /// With the cluster default of `leader.racks`, which the `changes` condition sets.
+  private func following(_ image: MetadataImage) -> RackPlan {
+    var plan: RackPlan = self
+    if let text = image.configs(of: .defaultBroker)[Keys.topic.leaderRacks.brokerName] {
+      plan.preferred = text.split(separator: ",").map { String($0) }
+    }
+    return plan
+  }
+
   func check(_ change: PartitionTransition, of name: TopicPartition, on node: SimNode) {
     guard let before = change.before else { return }
     let (after, board): (PartitionImage, Board) = (change.after, node.board)
@@ -45,8 +54,8 @@ struct RackPlan: Sendable {
       board.violate(.durability, "a demotion took a rack from the ISR of \(name)")
     }
     // A restriction outranks the cluster's preference, and so does a topic's own.
-    if change.reason == .brokerFenced, change.leaderChanged, after.hasLeader, !self.hasBestLeader(after),
-      let image = node.life?.broker?.controller.image, !image.restrictions.all.contains(where: { $0.isInEffect }),
+    if change.reason == .brokerFenced, change.leaderChanged, after.hasLeader, let image = node.life?.broker?.controller.image,
+      !self.following(image).hasBestLeader(after), !image.restrictions.all.contains(where: { $0.isInEffect }),
       image.configs(of: .topic(name.topic))[Keys.topic.leaderRacks.name] == nil
     {
       board.violate(.progress, "\(name) failed over to broker \(after.leader), though its ISR \(after.inSyncReplicas) has a better rack")

@@ -40,6 +40,15 @@ struct QueueCheck: Sendable {
 
   private var records: [Place: History] = [:]
   private var changes: [Int: [(epoch: LeaderEpoch, time: Instant)]] = [:]
+  private var lowestDeliveryLimit: Int16 = QueueCheck.deliveryLimit
+
+  /// Both partitions have stored state, so `share.auto.offset.reset` must no longer matter.
+  var hasStartOffsets: Bool {
+    [0, 1].allSatisfy { index in self.records.contains { $0.key.partition == index && $0.value.confirmedAt != nil } }
+  }
+
+  /// An operator asks for a limit of at most `deliveryLimit`.
+  mutating func noteDeliveryLimit(_ limit: Int16) { self.lowestDeliveryLimit = min(self.lowestDeliveryLimit, limit) }
 
   mutating func look(at epochs: [LeaderEpoch], now: Instant) {
     for (partition, epoch) in epochs.enumerated() where self.changes[partition]?.last?.epoch != epoch {
@@ -68,7 +77,8 @@ struct QueueCheck: Sendable {
     let history: History = self.records[place] ?? History()
     self.records[place, default: History()].hasDeadLetter = true
     if id == nil || history.deliveries.contains(where: { $0.id != id }) { return "the dead letter of \(place) has another value" }
-    return history.sent.contains(.reject) || deliveryCount == Self.deliveryLimit ? nil : "\(place) has a dead letter without a reason"
+    let isExhausted: Bool = (Int64(self.lowestDeliveryLimit)...Int64(Self.deliveryLimit)).contains(deliveryCount)
+    return history.sent.contains(.reject) || isExhausted ? nil : "\(place) has a dead letter without a reason"
   }
 
   /// Once the group has no lag, and the dead letters are read.

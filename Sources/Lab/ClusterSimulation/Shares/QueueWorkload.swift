@@ -44,7 +44,10 @@ final class QueueWorkload: Sendable {
         configs: [.init(name: Keys.topic.errorsDeadletterqueueGroupEnable.name, value: "true")]),
     ])
     _ = self.ask(request, simulation, "the share group was not configured") { $0.responses.allSatisfy { $0.errorCode == .none } }
-    for number in 0..<3 { SimWorker(simulation.cluster.client("worker-\(number)", topic: Self.topic, number: number), self).start() }
+    for number in 0..<3 {
+      let client: SimClient = simulation.cluster.client("worker-\(number)", topic: Self.topic, number: number)
+      SimWorker(client, self, acknowledgesApart: simulation.cluster.plan.hasChanges && number > 0).start()
+    }
   }
 
   /// After the producers have finished. False if an invariant is broken.

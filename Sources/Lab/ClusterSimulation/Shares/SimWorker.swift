@@ -23,9 +23,13 @@ final class SimWorker: Sendable {
 
   private let client: SimClient
   private let workload: QueueWorkload
+  /// It sends ShareAcknowledge when it does not fetch.
+  private let acknowledgesApart: Bool
   private let state: Mutex<State> = Mutex(State())
 
-  init(_ client: SimClient, _ workload: QueueWorkload) { (self.client, self.workload) = (client, workload) }
+  init(_ client: SimClient, _ workload: QueueWorkload, acknowledgesApart: Bool) {
+    (self.client, self.workload, self.acknowledgesApart) = (client, workload, acknowledgesApart)
+  }
 
   private var member: String { "\(self.client.name)-\(self.state.withLock { $0.life })" }
   private var now: Instant { self.workload.world.now }
@@ -102,8 +106,8 @@ final class SimWorker: Sendable {
       )
     }
     self.workload.check.withLock { check in for (delivery, kind) in decisions { check.sending(kind, for: delivery) } }
-    peer.call(request, timeout: .seconds(2)) { [sentAt = self.now] result in
-      guard let response = try? result.get(), response.errorCode == .none else { return self.startOver(on: node) }
+    self.call(peer, request, fetches: index != nil) { [sentAt = self.now] response in
+      guard let response, response.errorCode == .none else { return self.startOver(on: node) }
       self.state.withLock { $0.sessions[node]?.epoch += 1 }
       let partitions: [ShareFetchResponse.PartitionData] = response.responses.flatMap { $0.partitions }
       var held: [Delivery] = partitions.flatMap { self.deliveries($0, from: node, sentAt: sentAt) }
@@ -115,6 +119,29 @@ final class SimWorker: Sendable {
       }
       if held.isEmpty, partitions.contains(where: { $0.errorCode != .none }) { return self.startOver(on: node) }
       self.work(on: held, from: node)
+    }
+  }
+
+  private func call(_ peer: Peer, _ request: ShareFetchRequest, fetches: Bool, _ done: @escaping @Sendable (ShareFetchResponse?) -> Void) {
+    if fetches || !self.acknowledgesApart { return peer.call(request, timeout: .seconds(2)) { done(try? $0.get()) } }
+    var apart: ShareAcknowledgeRequest = .init(
+      groupId: request.groupId, memberId: request.memberId, shareSessionEpoch: request.shareSessionEpoch, isRenewAck: request.isRenewAck)
+    for topic in request.topics {
+      let partitions: [ShareAcknowledgeRequest.AcknowledgePartition] = topic.partitions.map { partition in
+        let batches: [ShareAcknowledgeRequest.AcknowledgementBatch] = partition.acknowledgementBatches.map {
+          .init(firstOffset: $0.firstOffset, lastOffset: $0.lastOffset, acknowledgeTypes: $0.acknowledgeTypes)
+        }
+        return .init(partitionIndex: partition.partitionIndex, acknowledgementBatches: batches)
+      }
+      apart.topics.append(.init(topicId: topic.topicId, partitions: partitions))
+    }
+    peer.call(apart, timeout: .seconds(2)) { result in
+      guard let response = try? result.get() else { return done(nil) }
+      self.client.board.count(.acknowledgedApart)
+      let partitions: [ShareFetchResponse.PartitionData] = response.responses.flatMap { $0.partitions }.map {
+        .init(partitionIndex: $0.partitionIndex, acknowledgeErrorCode: $0.errorCode)
+      }
+      done(ShareFetchResponse(errorCode: response.errorCode, responses: [.init(partitions: partitions)]))
     }
   }
 

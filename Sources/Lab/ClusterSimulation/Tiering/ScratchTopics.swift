@@ -14,10 +14,11 @@ final class ScratchTopics: Sendable {
   private let client: SimClient
   private let metadata: MetadataCheck
   private let check: RemoteLogCheck
+  private let pins: [CreateTopicsRequest.CreatableTopicConfig]
   private let isStopped: Atomic<Bool> = Atomic(false)
 
-  init(_ client: SimClient, _ metadata: MetadataCheck, _ check: RemoteLogCheck) {
-    (self.client, self.metadata, self.check) = (client, metadata, check)
+  init(_ client: SimClient, _ metadata: MetadataCheck, _ check: RemoteLogCheck, hasChanges: Bool) {
+    (self.client, self.metadata, self.check, self.pins) = (client, metadata, check, hasChanges ? TopicPins.configs : [])
   }
 
   var names: [String] { self.metadata.newest?.topicsByName.map { $0.name }.filter { $0.hasPrefix("scratch-") } ?? [] }
@@ -36,7 +37,7 @@ final class ScratchTopics: Sendable {
     } else if !isStopped, turn % 4 == 0 {
       let topic: CreateTopicsRequest.CreatableTopic = .init(
         name: "scratch-\(turn)", numPartitions: 1, replicationFactor: self.check.topics[0].replicationFactor,
-        configs: TieringPlan.Topic(localMilliseconds: 500, uploadMilliseconds: 0).configs)
+        configs: TieringPlan.Topic(localMilliseconds: 500, uploadMilliseconds: 0).configs + self.pins)
       self.client.anyPeer().call(CreateTopicsRequest(topics: [topic], timeoutMs: 1_000), timeout: .seconds(2)) { _ in }
     }
     _ = self.client.environment.schedule(after: .milliseconds(self.client.random(100...800))) { self.run(turn: turn + 1) }

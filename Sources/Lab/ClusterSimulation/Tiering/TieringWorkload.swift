@@ -27,7 +27,9 @@ struct TieringWorkload {
         partition, cluster.client("replayer-\(number)", topic: partition.topic, number: number), cluster.ledger, check.history,
         brokers: cluster.brokers)
     }
-    self.scratch = ScratchTopics(cluster.client("scratch", topic: TieringPlan.trimmedTopic, number: 99), cluster.metadataCheck, check)
+    self.scratch = ScratchTopics(
+      cluster.client("scratch", topic: TieringPlan.trimmedTopic, number: 99), cluster.metadataCheck, check,
+      hasChanges: cluster.plan.hasChanges)
   }
 
   func beginFaults() {

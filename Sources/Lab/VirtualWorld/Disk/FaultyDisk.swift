@@ -12,6 +12,7 @@ public final class FaultyDisk: DiskPort {
     var generator: SeededGenerator
     var faults: [DiskFault] = []
     var capacity = Int.max
+    var reportedSpace: DiskSpace?
     var isReadOnly = false
     /// Counts the lives of the machine: a file or lock of an earlier one is dead.
     var life: UInt64 = 0
@@ -126,6 +127,8 @@ public final class FaultyDisk: DiskPort {
 
   /// Bytes all files together may hold. A write that does not fit is done up to there, and fails.
   public func setCapacity(_ byteCount: Int) { self.state.withLock { $0.capacity = byteCount } }
+  /// What `space` returns while no capacity is set, as on a volume that is shared with other files. It fails no write.
+  public func setReportedSpace(_ space: DiskSpace?) { self.state.withLock { $0.reportedSpace = space } }
   public func setReadOnly(_ isReadOnly: Bool) { self.state.withLock { $0.isReadOnly = isReadOnly } }
   public var usedByteCount: Int { self.state.withLock { $0.system.usedByteCount } }
 
@@ -349,7 +352,8 @@ public final class FaultyDisk: DiskPort {
 
   public func space(at path: String) throws(DiskError) -> DiskSpace {
     self.state.withLock { state in
-      DiskSpace(
+      if state.capacity == .max, let space = state.reportedSpace { return space }
+      return DiskSpace(
         totalByteCount: Int64(state.capacity), usableByteCount: max(0, Int64(state.capacity) - Int64(state.system.usedByteCount)))
     }
   }

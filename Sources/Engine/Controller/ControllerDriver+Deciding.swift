@@ -170,7 +170,7 @@ extension ControllerDriver {
       state.ownBroker.map { own in
         machine.image.broker(own.id).map { $0.incarnationID != own.incarnationID || $0.isFenced } ?? true
       } ?? !state.hasFollowed
-    machine.sessions.handle(.activated(machine.image.brokers, afterStop: afterStop), now: now, into: &effects)
+    machine.sessions.handle(.activated(machine.image.brokers, afterStop: afterStop, took: now - since), now: now, into: &effects)
     var upkeep = ControllerUpkeep(self.setup.upkeep)
     upkeep.activate(now: now)
     let firstRecords = machine.activationRecords(hasOpenTransaction: state.transaction.isOpen)

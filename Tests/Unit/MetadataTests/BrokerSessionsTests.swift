@@ -28,6 +28,12 @@ import Testing
     return story
   }
 
+  @Test(arguments: [(4, 11), (5, 16), (60, 20)]) func aSlowTakeoverLeavesBrokersMoreTime(took: Int, deadline: Int) {
+    var story = self.story()
+    _ = story.at(.zero, .activated([self.registration(1)], took: .seconds(took)))
+    #expect(story.sessions.nextDeadline == .origin + .seconds(deadline))
+  }
+
   @Test func timesBeginAnewWithAController() {
     var story = self.story()
     #expect(story.sessions.nextDeadline == .origin + .seconds(11))

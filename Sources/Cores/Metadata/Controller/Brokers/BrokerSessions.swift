@@ -25,7 +25,8 @@ public struct BrokerSessions: Sendable, Equatable {
   public enum Input: Sendable, Hashable {
     /// This node became the active controller. The brokers are those of the image.
     /// - afterStop: it has known no other since it began: the whole cluster may have stopped.
-    case activated([BrokerRegistration], afterStop: Bool = false)
+    /// - took: the time since its election.
+    case activated([BrokerRegistration], afterStop: Bool = false, took: Duration = .zero)
     /// This node is no longer the active controller.
     case deactivated
     /// A heartbeat that names the broker's present epoch.
@@ -142,7 +143,7 @@ public struct BrokerSessions: Sendable, Equatable {
     self.forgiveSleep(until: now)
     self.now = max(self.now, now)
     switch input {
-    case .activated(let brokers, let afterStop): self.activate(brokers, afterStop, into: &effects)
+    case .activated(let brokers, let afterStop, let took): self.activate(brokers, afterStop, took, into: &effects)
     case .deactivated:
       self.isActive = false
       self.contacts = [:]
@@ -296,17 +297,19 @@ public struct BrokerSessions: Sendable, Equatable {
 
   // MARK: Inputs
 
-  private mutating func activate(_ brokers: [BrokerRegistration], _ afterStop: Bool, into effects: inout [Effect]) {
+  private mutating func activate(_ brokers: [BrokerRegistration], _ afterStop: Bool, _ took: Duration, into effects: inout [Effect]) {
     self.isActive = true
     self.contacts = [:]
     // One alone leaves nothing to others.
     let afterStop = afterStop && brokers.count { !$0.isFenced } > 1
+    // Where a commit takes this long, brokers may need more than a session to find the new controller.
+    let allowance: Duration = took > self.rule.session / 2 ? min(took, self.rule.session) : .zero
     for broker in brokers {
       var contact = Contact(epoch: broker.epoch, incarnationID: broker.incarnationID, isFenced: broker.isFenced)
       contact.isKafka = broker.isKafka
       if !broker.isFenced {
         contact.end = self.end(of: contact)
-        if broker.incarnationID != self.own { contact.end = self.end(of: contact) + self.rule.deposedMax }
+        if broker.incarnationID != self.own { contact.end = self.end(of: contact) + self.rule.deposedMax + allowance }
         contact.aliveSince = self.now
         contact.isAwaited = afterStop && !mutates(self.mutant, .stoppedClusterIsFencedInTurn) || self.partlyFenced.contains(broker.nodeID)
       } else if !broker.isInControlledShutdown, !mutates(self.mutant, .forgetsAddressLeases) {

@@ -153,6 +153,37 @@ struct ChangeSafetyTests {
     return cluster.compare([1: [0: 2], 3: [0: 2]]) == -1
   }
 
+  @Test func aComparisonWaitsForAnUnregisteredHolder() throws {
+    var cluster = try Cluster()
+    try cluster.fence(3, 2, 1)
+    try cluster.harness.run(UnregisterBroker(nodeID: NodeID(1)))
+    try cluster.restart(2, 3)
+    #expect(cluster.compare([2: [0: 2], 3: [0: 2]]) == -1)
+    try cluster.restart(1)
+    #expect(cluster.compare([1: [0: 7], 2: [0: 2], 3: [0: 2]]) == 1)
+  }
+
+  @Test func theElectedLogStartOutlastsAFencingOfThatLeader() throws {
+    var cluster = try Cluster()
+    try cluster.fence(3, 2, 1)
+    try cluster.restart(1, 2, 3)
+    #expect(cluster.compare([1: [0: 5], 2: [0: 5], 3: [0: 9]], starts: [1: 4, 2: 4]) == 3)
+    try cluster.fence(3)
+    try cluster.harness.unfence(3)
+    #expect(cluster.partition.leader == NodeID(3) && cluster.partition.electedLogStart == Offset(4))
+  }
+
+  @Test func aSuspectDoesNotStandInForAnUnregisteredHolder() throws {
+    var cluster = try Cluster()
+    try cluster.fence(3, 2)
+    try cluster.restart(2)
+    try cluster.fence(1)
+    try cluster.harness.run(UnregisterBroker(nodeID: NodeID(1)))
+    try cluster.restart(3)
+    #expect(cluster.compare([2: [0: 2], 3: [0: 2]]) == -1)
+    #expect(cluster.compare([2: [0: 2], 3: [0: 2]], isForced: true) == 2)
+  }
+
   private static func goesByThePolicyOfTheCrash(_ mutant: ControllerMutant?) throws -> Bool {
     var cluster = try Cluster(mutant)
     try cluster.fence(3, 2, 1)

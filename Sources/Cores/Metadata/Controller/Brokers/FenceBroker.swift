@@ -65,7 +65,9 @@ public struct UnregisterBroker: RetriableRequest {
     for id in partitions {
       guard var plan = planner.plan(id, .brokerUnregistered) else { continue }
       // A broker that registers with this ID again may have any disk, and its directory generations are forgotten.
-      if plan.assignedReplicas.count > 1, !mutates(state.mutant, .trustsUnregisteredLeader) { plan.emptiedReplica = self.nodeID }
+      if plan.assignedReplicas.count > 1, !mutates(state.mutant, .trustsUnregisteredLeader) {
+        (plan.emptiedReplica, plan.mayKeepLog) = (self.nodeID, true)
+      }
       plan.uncleanReplica = self.nodeID
       plan.inSyncReplicas.removeAll { $0 == self.nodeID }
       let chosen = plan.addingReplicas.contains(self.nodeID) ? substitutes.choose(for: [self.nodeID], in: plan.partition) : nil

@@ -55,6 +55,8 @@ struct PartitionPlan {
   var unconfirmedReplica: NodeID?
   /// A replica whose disk is gone, and with it all it had: what is true of an unclean one, and that it led last counts for nothing.
   var emptiedReplica: NodeID? { didSet { self.uncleanReplica = self.emptiedReplica } }
+  /// The emptied replica's broker was only unregistered, so its log may still be the only complete one.
+  var mayKeepLog: Bool = false
   var directories: [(node: NodeID, directory: KafkaUUID)] = []
 
   private var eligible: [NodeID] = []
@@ -110,6 +112,7 @@ struct PartitionPlan {
     if self.isMutated(.leaderEpochIsKept), change.leader == self.partition.leader { change.leader = nil }
     self.settleEligible(leader)
     self.settleSuspects(leader)
+    self.settleDeparture()
     self.checkInvariants(leader)
     if self.suspects != self.partition.suspectReplicas { change.suspectReplicas = self.suspects }
     if self.inSyncReplicas != self.partition.inSyncReplicas { change.inSyncReplicas = self.inSyncReplicas }
@@ -234,6 +237,17 @@ struct PartitionPlan {
     self.suspects = self.canCommit ? [] : self.suspects.filter { !self.inSyncReplicas.contains($0) && self.assignedReplicas.contains($0) }
   }
 
+  /// If a former member goes and no holder is left, no comparison can show that a log is complete. Otherwise a comparison has to wait for
+  /// an unregistered one, because the other holders may have crashed too.
+  private mutating func settleDeparture() {
+    guard let node = self.emptiedReplica, self.partition.formerMembers.contains(node), self.comparesLogs, !self.canCommit else { return }
+    if self.inSyncReplicas.isEmpty, self.eligible.isEmpty {
+      (self.suspects, self.lastKnown) = ([], [])
+    } else if self.mayKeepLog, self.assignedReplicas.contains(node), !self.eligible.contains(node) {
+      self.suspects.append(node)
+    }
+  }
+
   /// See Docs/internals/safety.md.
   private func checkInvariants(_ leader: NodeID) {
     guard self.mutant == nil else { return }
@@ -258,6 +272,9 @@ struct PartitionPlan {
       if self.suspects.contains(leader), leader != self.partition.leader {
         self.become(leader)
         change.reason = .lastKnownLeaderElection
+      } else if self.leaderRecoveryState == .recovering, leader != self.partition.leader || self.replicasLeave {
+        // It may not have read the election that gave it this offset.
+        change.electedLogStart = self.partition.electedLogStart
       }
       return leader
     }
@@ -265,6 +282,7 @@ struct PartitionPlan {
       self.inSyncReplicas = [chosen]
       self.eligible.removeAll { $0 == chosen }
       change.reason = .logsCompared
+      if self.leaderRecoveryState == .recovering { change.electedLogStart = self.partition.electedLogStart }
       return chosen
     }
     if case .mostComplete(let chosen) = self.election, self.assignedReplicas.contains(chosen), self.acceptable(chosen) {

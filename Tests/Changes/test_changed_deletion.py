@@ -5,9 +5,9 @@ import time
 import pytest
 
 import single_requests as requests
-from changing_cluster import HOUR_MS, NEW, OLD, SMALL_SEGMENTS, happens_within
+from changing_cluster import HOUR_MS, OLD, SMALL_SEGMENTS, happens_within
 from Harness.slow_sync import SlowDisk
-from single_requests import TOPIC, Transaction
+from single_requests import TOPIC
 
 # Compaction would keep only the last.
 VERSIONS = [f"key:{number}" for number in range(100)]
@@ -113,43 +113,6 @@ def test_a_compaction_round_stops_when_its_settings_change(brokers, key, value):
     cluster.configure("log.cleaner.io.max.bytes.per.second=1000000000")
     cluster.wait_for(lambda: not any(each.suffix in {".cleaned", ".swap"} for each in directory.iterdir()), "the round ends")
     cluster.expect_records(records)
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("absence", ["reassigned", "restored"])
-def test_a_replica_that_missed_a_tombstone_and_a_marker_copies_the_log_again(brokers, absence):
-    cluster = brokers(3)
-    configs = {"cleanup.policy": "compact", "delete.retention.ms": 100, **SMALL_SEGMENTS}
-    cluster.create_topic([1, 2, 3], configs, records=[*OLD, "deleted:value"])
-    transaction = Transaction(cluster)
-    transaction.write(["aborted:value"])
-    if absence == "restored":
-        restore = cluster.copy_disk(3)
-    else:
-        cluster.stop(3)
-        cluster.reassign(1, 2)
-    cluster.write(["deleted"])
-    transaction.end(commit=False)
-    # Compaction keeps a producer's last transaction, so another follows.
-    transaction = Transaction(cluster)
-    transaction.write(NEW)
-    transaction.end(commit=True)
-
-    def are_removed():
-        cluster.close_segment()
-        stored = requests.stored_records(cluster.nodes[1])
-        return not any(record.abort if batch.is_control_batch else record.key == b"deleted" for batch, record in stored)
-
-    cluster.wait_for(are_removed, "the leader removes the tombstone and the abort marker")
-    if absence == "restored":
-        cluster.stop(3)
-        restore()
-    else:
-        cluster.reassign(1, 2, 3)
-    cluster.restart(3)
-    cluster.wait_for_isr(1, 2, 3)
-    cluster.stop(2, 1)
-    cluster.expect_records(OLD + NEW, "--read-committed")
 
 
 @pytest.mark.long

@@ -89,9 +89,8 @@ extension FollowerMachine {
     if answer.records == nil { self.lastWait = nil }
     self.leaderLogStartOffset = max(.zero, answer.logStartOffset)
     if let divergence = answer.divergence { return self.cut(divergence, into: &effects) }
-    if answer.records != nil { self.tombstones.noteSource(answer.compaction) }
-    if let marks = answer.compaction, self.mutant != .resumesAfterMissedTombstones,
-      self.tombstones.mustCopyAgain(self.log, under: marks, leaderHighWatermark: answer.highWatermark)
+    if self.tombstones.mustCopyAgain(self.log, under: answer.compaction, in: self.epoch), let marks = answer.compaction,
+      self.mutant != .resumesAfterMissedTombstones
     {
       let (start, end): (Offset, Offset) = (self.leaderLogStartOffset, self.log.logEndOffset)
       effects.append(.trace(.missedTombstones(logEndOffset: end, removedEnd: marks.removedTombstonesEnd, restartOffset: start)))

@@ -19,11 +19,20 @@ extension LeaderMachine {
   public var lowWatermark: Offset {
     var low = self.log.logStartOffset
     for follower in self.followers {
-      let isElectable: Bool = follower.isInSync || follower.isProposed || self.eligibleReplicas.contains(follower.node)
-      guard follower.standing?.isFenced == false || (isElectable && self.mutant != .deletesWithoutElectable) else { continue }
+      guard follower.standing?.isFenced == false || (self.isElectable(follower) && self.mutant != .deletesWithoutElectable) else { continue }
       low = min(low, follower.logStartOffset)
     }
     return low
+  }
+
+  /// After a restart, records above the high watermark may be committed too. An electable follower has those.
+  public func mayLackCommitted(_ node: NodeID, endingAt end: Offset) -> Bool {
+    if end < self.log.highWatermark { return true }
+    return end < self.epochStartOffset && self.followers.contains { $0.node == node && !self.isElectable($0) }
+  }
+
+  private func isElectable(_ follower: FollowerProgress) -> Bool {
+    follower.isInSync || follower.isProposed || self.eligibleReplicas.contains(follower.node)
   }
 
   /// Whether the high watermark waits for this follower: it is in sync, or may be as soon as the proposal in flight is committed.

@@ -1,40 +1,40 @@
 import Model
 
-/// How far compaction has changed a leader's log.
+/// Which tombstones and transaction markers compaction has removed from a leader's log.
 public struct CompactionMarks: Hashable, Sendable {
-  /// No record below this offset is left that a later one below it has replaced, deleted or aborted.
-  public var compactedEnd: Offset
-  /// The tombstones and transaction markers that are gone were all below this offset.
+  /// They were all below this offset.
   public var removedTombstonesEnd: Offset
+  /// Changes before each removal. It can be compared only within one leader epoch.
+  public var removalCount: Int64
 
-  public init(compactedEnd: Offset, removedTombstonesEnd: Offset) {
-    self.compactedEnd = compactedEnd
+  public init(removedTombstonesEnd: Offset, removalCount: Int64) {
     self.removedTombstonesEnd = removedTombstonesEnd
+    self.removalCount = removalCount
   }
 }
 
 /// Decides whether a follower may resume its log, or has to copy it again.
 ///
-/// A log that ends before a removed tombstone or marker may have the records that it deleted or aborted, and would never learn of that.
-/// A copy that began after compaction had passed the tombstone never got those records. Only the running process knows when its copy began.
+/// A log that ends before a removed tombstone or marker may have the records that it deleted, aborted or committed, and would never learn
+/// of that. Compaction removes those records first, so a copy is safe if all of it comes from one leader that has removed no more since
+/// it began. Only the running process knows when its copy began.
 struct MissedTombstoneRule: Sendable {
-  /// How far the least compacted log was compacted that this one has copied from since it was last empty.
-  private var compactedEndAtStart: Offset = .zero
-
-  /// The log has no local records, although it does not end at its start.
-  mutating func noteSkippedRemoteLog() { self.compactedEndAtStart = Offset(.max) }
-
-  /// Another leader may still have records that the first had compacted away. Nil stands for a log that was never compacted.
-  mutating func noteSource(_ marks: CompactionMarks?) {
-    self.compactedEndAtStart = min(self.compactedEndAtStart, marks.map { max($0.compactedEnd, $0.removedTombstonesEnd) } ?? .zero)
+  private enum Source: Equatable {
+    case unknown
+    /// Nothing was copied yet.
+    case none
+    case leader(LeaderEpoch, removalCount: Int64)
   }
 
-  mutating func mustCopyAgain(_ log: LogPositions, under marks: CompactionMarks, leaderHighWatermark: Offset) -> Bool {
-    if log.logEndOffset == log.logStartOffset {
-      self.compactedEndAtStart = max(marks.compactedEnd, marks.removedTombstonesEnd)
-      return false
-    }
-    // Compaction stays below the high watermark, so no mark can empty a replica that has every committed record.
-    return min(marks.removedTombstonesEnd, leaderHighWatermark) > max(log.logEndOffset, self.compactedEndAtStart)
+  private var source: Source = .unknown
+
+  /// The log has no local records, although it does not end at its start.
+  mutating func noteSkippedRemoteLog() { self.source = .none }
+
+  /// - Parameter marks: nil if the leader sent none.
+  mutating func mustCopyAgain(_ log: LogPositions, under marks: CompactionMarks?, in epoch: LeaderEpoch) -> Bool {
+    let current: Source = .leader(epoch, removalCount: marks?.removalCount ?? 0)
+    if log.logEndOffset == log.logStartOffset || self.source == .none { self.source = current }
+    return marks?.removedTombstonesEnd ?? .zero > log.logEndOffset && self.source != current
   }
 }

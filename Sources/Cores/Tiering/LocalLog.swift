@@ -1,3 +1,4 @@
+import Base
 import LogCore
 import Model
 
@@ -49,6 +50,10 @@ public struct LocalLog: Hashable, Sendable {
   public var restoreSource: String?
   /// A mirror writes it, and will bring the markers of its open transactions.
   public var isCopy: Bool = false
+  /// Of the cluster's last config change. Nil while the controller may have a newer one.
+  public var configOffset: Offset? = .unknown
+  /// Up to when that is known.
+  public var configConfirmedAt: Instant = .distantFuture
   /// A resync removes the records from here on.
   public var truncationOffset: Offset?
 

@@ -71,6 +71,8 @@ public struct TieringMachine: Sendable {
   /// As last read or written. Empty if the store has none.
   public private(set) var manifest: RemoteManifest?
   public private(set) var check: UploadCheck = UploadCheck()
+  /// `manifest` takes account of the config changes up to this offset.
+  public private(set) var configOffset: Offset = .unknown
   public var mutant: TieringMutant?
 
   private var isStored: Bool = false
@@ -79,6 +81,7 @@ public struct TieringMachine: Sendable {
   private var hasClaimed: Bool = false
   private var localStartAtLoad: Offset = .zero
   private var generation: Int64 = 0
+  private var unconfirmedStart: (localStart: Offset, at: Instant)?
   private var wantsLoad: Bool = false
   /// With the leader epoch in which it was made.
   private var pending: (request: Request, epoch: LeaderEpoch?)?
@@ -131,6 +134,7 @@ public struct TieringMachine: Sendable {
     case .manifestWanted: self.wantsLoad = true
     case .loaded, .compared, .uploaded, .foundProducers, .audited, .listed, .done, .failed: self.conclude(input, log, &effects)
     }
+    self.noteConfigChange(log)
     let uploadedEnd: Offset = self.uploadedEnd(log)
     self.schedule?.noteUploaded(upTo: uploadedEnd, log)
     if self.pending == nil, log.config.backup == nil || self.backup?.epoch != log.role.epoch || !mayWrite { self.backup = nil }
@@ -147,13 +151,27 @@ public struct TieringMachine: Sendable {
     }
   }
 
+  /// Tiering may have been turned off and on again in changes that a follower read together. Its manifest then names deleted objects.
+  private mutating func noteConfigChange(_ log: LocalLog) {
+    guard let offset = log.configOffset, offset != self.configOffset, log.role != .follower || self.pending == nil else { return }
+    self.configOffset = offset
+    guard log.role == .follower, self.manifest != nil else { return }
+    (self.manifest, self.loadedEpoch, self.check, self.wantsLoad) = (nil, nil, UploadCheck(), log.localRetentionEnd > .zero)
+  }
+
   private mutating func tick(_ log: inout LocalLog, _ now: Instant, _ effects: inout [Effect]) {
     self.sweeps.tick()
     if log.config.deletesRemoteLog {
       // A follower must not rely on it if tiering is enabled again.
       if log.role == .follower { (self.manifest, self.loadedEpoch, self.check) = (nil, nil, UploadCheck()) }
-      return Self.advanceStart(of: &log, to: log.lineage.localStart, &effects)
+      // The local start may come from a leader that knows a newer config, so the config has to be confirmed after it.
+      let seen: (localStart: Offset, at: Instant) = self.unconfirmedStart ?? (log.lineage.localStart, now)
+      let isConfirmed: Bool = log.configOffset != nil && log.configConfirmedAt > seen.at
+      self.unconfirmedStart = isConfirmed ? nil : seen
+      if isConfirmed { Self.advanceStart(of: &log, to: min(seen.localStart, log.lineage.localStart), &effects) }
+      return
     }
+    self.unconfirmedStart = nil
     if case .leader(let epoch) = log.role {
       if log.config.backup == nil { Self.advanceStart(of: &log, to: log.retentionEnd(self.manifest), &effects) }
       if self.schedule?.epoch != epoch { self.schedule = UploadSchedule(epoch: epoch, log, now: now) }
@@ -203,6 +221,7 @@ public struct TieringMachine: Sendable {
     if log.role == .resuming(epoch) { return mayWrite ? self.resume(stored, log, epoch) : nil }
     if log.config.backup != nil { return mayWrite && !self.mutant.is(.skipsCompactedBackup) ? self.backUp(stored, log, epoch) : nil }
 
+    if log.config.deletesRemoteLog, log.configOffset == nil { return nil }
     let wanted: RemoteManifest = try self.reconciled(stored, &log, &effects)
     let stableEnd: Offset = self.mutant.is(.uploadsOpenTransactions) ? log.highWatermark : log.lastStableOffset
     let schedule: UploadSchedule? = self.schedule?.epoch == epoch ? self.schedule : nil

@@ -19,6 +19,7 @@ public final class RemotePartition: Sendable {
     var loadedAt: Instant?
     var wasVisited: Bool = false
     var check: UploadCheck = UploadCheck()
+    var configOffset: Offset = .unknown
   }
 
   public let name: TopicPartition
@@ -89,9 +90,12 @@ public final class RemotePartition: Sendable {
   }
 
   /// The local records below are in the store.
-  public func uploadedEnd(of log: LogLineage) -> Offset {
+  ///
+  /// - Parameter configOffset: of a config change that the manifest must take account of.
+  public func uploadedEnd(of log: LogLineage, configOffset: Offset? = nil) -> Offset {
     if self.services.runtime.mutant.is(.deletesBeforeUpload) { return log.end }
     let known: Published = self.published.withLock { $0 }
+    if let configOffset, configOffset != known.configOffset { return log.start }
     // The prefix may yet go to another cluster from the same disks.
     guard let generation = self.catalog.generation, let manifest = known.manifest, manifest.generation >= generation else {
       return log.start
@@ -119,10 +123,11 @@ public final class RemotePartition: Sendable {
       machine.handle(input, log, mayWrite: mayWrite && log.generation != PrefixGeneration.unclaimed, now: now, into: &effects)
       return (machine.manifest, machine.status(log), machine.holdsCompaction, machine.check)
     }
+    let configOffset: Offset = self.machine.withLock { $0.configOffset }
     let isUnused: Bool = log.config.uploads == nil && manifest?.isEmpty != false && log.lineage.start == log.lineage.localStart
     self.published.withLock { published in
       (published.manifest, published.status, published.holdsCompaction) = (manifest, isUnused ? nil : status, holds)
-      (published.wasVisited, published.check) = (true, check)
+      (published.wasVisited, published.check, published.configOffset) = (true, check, configOffset)
       if case .loaded = input { published.loadedAt = now }
     }
     if let fault = status.fault { self.services.report(fault, of: self.name) }

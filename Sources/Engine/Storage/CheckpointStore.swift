@@ -27,6 +27,8 @@ final class CheckpointStore: Sendable {
     var durableGapsEnds: [TopicPartition: Offset] = [:]
     /// Has an entry for each log that compaction has changed, here or on the replica that it was copied from.
     var removedTombstones: Table = Table()
+    /// How often this process has removed some. Not stored.
+    var removalCounts: [TopicPartition: Int64] = [:]
     /// A file could not be understood that says below which offsets a log may have gaps.
     var mayMissGaps = false
     /// The ends of logs that were closed: their recovery points once all is synced.
@@ -164,6 +166,14 @@ final class CheckpointStore: Sendable {
     }
   }
 
+  /// Notes that this replica's own compaction is about to remove tombstones or markers below `end`.
+  func noteRemoval(below end: Offset, in partition: TopicPartition) {
+    self.tables.withLock { $0.removalCounts[partition, default: 0] += 1 }
+    self.noteRemovedTombstones(below: end, in: partition)
+  }
+
+  func removalCount(of partition: TopicPartition) -> Int64 { self.tables.withLock { $0.removalCounts[partition] ?? 0 } }
+
   func setRecoveryPoint(_ offset: Offset, of partition: TopicPartition) {
     self.tables.withLock { $0.recoveryPoints.set(offset, of: partition) }
   }
@@ -230,7 +240,9 @@ final class CheckpointStore: Sendable {
       [tables.recoveryPoints, tables.logStartOffsets, tables.highWatermarks, tables.compactedEnds, tables.gapsEnds]
         .map { $0.offsets[partition] } + [tables.removedTombstones.offsets[partition]]
     }
+    let removalCount: Int64 = other.removalCount(of: partition)
     self.tables.withLock { tables in
+      tables.removalCounts[partition] = removalCount
       tables.recoveryPoints.set(offsets[0], of: partition)
       tables.logStartOffsets.set(offsets[1], of: partition)
       tables.highWatermarks.set(offsets[2], of: partition)
@@ -252,6 +264,7 @@ final class CheckpointStore: Sendable {
       tables.compactedEnds.set(nil, of: partition)
       tables.gapsEnds.set(nil, of: partition)
       tables.removedTombstones.set(nil, of: partition)
+      tables.removalCounts[partition] = nil
       tables.closed[partition] = nil
       let isWritten =
         tables.isInDoubt || tables.writtenRecoveryPoints[partition] != nil || tables.writtenLogStartOffsets[partition] != nil

@@ -128,8 +128,8 @@ struct ChangingSettingsTests {
       return self.does(.answered(answer))
     }
 
-    mutating func restarts(compactedEnd: Int64, removedEnd: Int64) -> Bool {
-      self.hears { $0.compaction = CompactionMarks(compactedEnd: Offset(compactedEnd), removedTombstonesEnd: Offset(removedEnd)) }
+    mutating func restarts(removedEnd: Int64, count: Int64 = 0) -> Bool {
+      self.hears { $0.compaction = CompactionMarks(removedTombstonesEnd: Offset(removedEnd), removalCount: count) }
         .contains(.restart(at: .zero))
     }
   }
@@ -153,33 +153,32 @@ struct ChangingSettingsTests {
 
   private static func copiesAgainAfterMissedTombstones(_ mutant: Mutant?) -> Bool {
     var follower = Follower(mutant, end: 9)
-    return !follower.restarts(compactedEnd: 50, removedEnd: 9) && follower.restarts(compactedEnd: 50, removedEnd: 10)
+    return !follower.restarts(removedEnd: 9) && follower.restarts(removedEnd: 10)
   }
 
   @Test func aNewCopyGoesOnUntilItCanHaveMissedATombstone() {
     var follower = Follower(nil, end: 0)
-    #expect(follower.restarts(compactedEnd: 50, removedEnd: 20) == false)
+    #expect(follower.restarts(removedEnd: 20, count: 3) == false)
     _ = follower.does(.appended(endOffset: Offset(9), lastEpoch: LeaderEpoch(5)))
-    #expect(follower.restarts(compactedEnd: 80, removedEnd: 50) == false)
-    #expect(follower.restarts(compactedEnd: 80, removedEnd: 51) == true)
+    #expect(follower.restarts(removedEnd: 20, count: 3) == false)
+    #expect(follower.restarts(removedEnd: 20, count: 4) == true)
   }
 
-  @Test func aCopyStartsAgainIfALessCompactedLeaderGaveItRecords() {
-    var follower = Follower(nil, end: 0)
-    #expect(follower.restarts(compactedEnd: 50, removedEnd: 20) == false)
-    _ = follower.does(.appended(endOffset: Offset(5), lastEpoch: LeaderEpoch(5)))
-    #expect(follower.hears { $0.records = .init(baseOffset: Offset(5), endOffset: Offset(9)) }.contains(.append))
-    _ = follower.does(.appended(endOffset: Offset(9), lastEpoch: LeaderEpoch(5)))
-    #expect(follower.restarts(compactedEnd: 50, removedEnd: 20) == true)
-  }
-
-  @Test func aCopyThatSkippedTheRemoteLogIsNew() {
+  @Test(arguments: [false, true]) func aCopyHoldsOnlyUnderItsFirstLeader(hasSkippedRemoteLog: Bool) {
     var rule = MissedTombstoneRule()
-    let log = LogPositions(logStartOffset: .zero, logEndOffset: Offset(37), flushedOffset: Offset(37), highWatermark: Offset(37))
-    let marks = CompactionMarks(compactedEnd: Offset(62), removedTombstonesEnd: Offset(62))
-    rule.noteSkippedRemoteLog()
-    rule.noteSource(marks)
-    #expect(rule.mustCopyAgain(log, under: marks, leaderHighWatermark: Offset(100)) == false)
+    func mustCopyAgain(at end: Int64, epoch: Int32) -> Bool {
+      let log = LogPositions(logStartOffset: .zero, logEndOffset: Offset(end), flushedOffset: Offset(end), highWatermark: Offset(end))
+      return rule.mustCopyAgain(log, under: CompactionMarks(removedTombstonesEnd: Offset(62), removalCount: 0), in: LeaderEpoch(epoch))
+    }
+    if hasSkippedRemoteLog { rule.noteSkippedRemoteLog() }
+    #expect(!mustCopyAgain(at: hasSkippedRemoteLog ? 37 : 0, epoch: 5) && !mustCopyAgain(at: 50, epoch: 5))
+    #expect(mustCopyAgain(at: 61, epoch: 6) && !mustCopyAgain(at: 62, epoch: 6))
+  }
+
+  @Test func aRestartedLeaderDoubtsOnlyAFollowerThatIsNotElectable() {
+    let leader = LeaderHarness(durability: .written, end: 9, watermark: 0, inSync: [1, 2], minInSync: 3).machine
+    #expect(leader.mayLackCommitted(NodeID(3), endingAt: Offset(8)) && !leader.mayLackCommitted(NodeID(3), endingAt: Offset(9)))
+    #expect(!leader.mayLackCommitted(NodeID(2), endingAt: Offset(8)))
   }
 
   // MARK: Deleting
@@ -189,7 +188,7 @@ struct ChangingSettingsTests {
   ) -> DeletionPermit.Time? {
     var (permit, answer) = (DeletionPermit(), HeartbeatAnswer(isFenced: false))
     (answer.configOffset, answer.peerClock, permit.mutant) = (Offset(7), Timestamp(peer), mutant)
-    permit.note(answer, now: .origin)
+    permit.note(answer, sentAt: .origin, now: .origin)
     permit.noteApplied(Offset(applied))
     return permit.time(wallClock: Timestamp(own), now: .origin + .milliseconds(100), lease: lease)
   }
@@ -198,14 +197,25 @@ struct ChangingSettingsTests {
     Self.time(mutant)?.earliest == Timestamp(5_000) && Self.time(mutant, applied: 6) == nil && Self.time(mutant, lease: .none) == nil
   }
 
+  @Test func metadataIsCurrentOnlyByALaterHeartbeat() {
+    var (permit, answer) = (DeletionPermit(), HeartbeatAnswer(isFenced: false))
+    answer.configOffset = Offset(7)
+    permit.note(answer, sentAt: .origin + .seconds(2), now: .origin + .seconds(4))
+    permit.noteApplied(Offset(6))
+    #expect(!permit.knowsChanges(before: .origin + .seconds(1), lease: .none))
+    permit.noteApplied(Offset(7))
+    #expect(permit.knowsChanges(before: .origin + .seconds(1), lease: .none))
+    #expect(!permit.knowsChanges(before: .origin + .seconds(3), lease: .none))
+  }
+
   private static func correctsAClockThatIsBehind(_ mutant: Mutant?) -> Bool {
     var (permit, answer) = (DeletionPermit(), HeartbeatAnswer(isFenced: false))
     permit.mutant = mutant
     // Zero comes from a controller that has yet to hear another clock.
     let times = [-1, 900, 9_900, 90_000, 0, -1].map { (peer: Int64) in
       answer.peerClock = Timestamp(peer)
-      permit.note(answer, now: .origin)
-      return permit.timestamp(wallClock: Timestamp(5_000), now: .origin + .milliseconds(100)).rawValue
+      permit.note(answer, sentAt: .origin, now: .origin)
+      return permit.clock.timestamp(wallClock: Timestamp(5_000), now: .origin + .milliseconds(100)).rawValue
     }
     return times == [5_000, 5_000, 5_000, 90_100, 90_100, 5_000]
   }

@@ -301,7 +301,7 @@ public struct BrokerLifecycleMachine: Sendable {
     _ answer: HeartbeatAnswer, of beat: Beat, _ now: Instant, into effects: inout [BrokerLifecycleEffect]
   ) {
     self.controllerSession = answer.session ?? self.settings.kafkaSession
-    self.deletionPermit.note(answer, now: now)
+    self.deletionPermit.note(answer, sentAt: beat.sentAt, now: now)
     // Only a routine heartbeat is postponed, never one that is due early because it has something to report.
     if answer.session == nil, self.leaving == nil, self.beatAt == beat.sentAt + self.settings.heartbeatInterval {
       self.beatAt = beat.sentAt + self.settings.kafkaHeartbeatInterval

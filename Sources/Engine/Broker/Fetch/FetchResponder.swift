@@ -162,7 +162,7 @@ final class FetchResponder: Sendable {
     if let range = read.readRange { (data.readOffset, data.readEndOffset) = (range.lowerBound.rawValue, range.upperBound.rawValue) }
     data.mustSync = read.mustSync
     if let marks = read.compaction {
-      data.compactions = [.init(compactedEnd: marks.compactedEnd.rawValue, removedTombstonesEnd: marks.removedTombstonesEnd.rawValue)]
+      data.compactions = [.init(removedTombstonesEnd: marks.removedTombstonesEnd.rawValue, removalCount: marks.removalCount)]
     }
     data.preferredReadReplica = read.preferredReadReplica?.rawValue ?? -1
     if context.version >= 16, !target.isPrompt, read.error == .notLeaderOrFollower || read.error == .fencedLeaderEpoch,

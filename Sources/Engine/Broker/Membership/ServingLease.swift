@@ -12,6 +12,8 @@ public final class ServingLease: Sendable {
   private let expiry: Atomic<Int64>
 
   private let permit: Mutex<DeletionPermit> = Mutex(DeletionPermit())
+  /// That of `permit`, so that an append takes no lock.
+  private let clock: Atomic<Int64> = Atomic(ReferenceClock.unknown.rawValue)
 
   public init(_ initial: BrokerLease) {
     self.lease = Mutex(initial)
@@ -25,12 +27,26 @@ public final class ServingLease: Sendable {
     self.permit.withLock { $0 }.time(wallClock: environment.wallClock(), now: environment.now(), lease: self.current)
   }
 
-  /// The wall clock, unless it is far behind those of the other nodes.
-  func timestamp(_ environment: any Environment) -> Timestamp {
-    self.permit.withLock { $0 }.timestamp(wallClock: environment.wallClock(), now: environment.now())
+  /// Of the cluster's last config change; nil while nothing may be deleted.
+  func currentConfigOffset(_ environment: any Environment) -> Offset? {
+    let permit: DeletionPermit = self.permit.withLock { $0 }
+    return permit.time(wallClock: environment.wallClock(), now: environment.now(), lease: self.current).map { _ in permit.configOffset }
   }
 
-  func update(_ permit: DeletionPermit) { self.permit.withLock { $0 = permit } }
+  var confirmedAt: Instant { self.permit.withLock { $0.confirmedAt(lease: self.current) } }
+
+  func knowsChanges(before time: Instant) -> Bool { self.permit.withLock { $0.knowsChanges(before: time, lease: self.current) } }
+
+  /// The wall clock, unless it is far behind those of the other nodes.
+  func timestamp(_ environment: any Environment, now: Instant? = nil) -> Timestamp {
+    let clock: ReferenceClock = ReferenceClock(rawValue: self.clock.load(ordering: .relaxed))
+    return clock.timestamp(wallClock: environment.wallClock(), now: now ?? environment.now())
+  }
+
+  func update(_ permit: DeletionPermit) {
+    self.permit.withLock { $0 = permit }
+    self.clock.store(permit.clock.rawValue, ordering: .relaxed)
+  }
 
   /// Changes the lease; returns what it is afterwards.
   @discardableResult

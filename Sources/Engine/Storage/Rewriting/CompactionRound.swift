@@ -29,8 +29,8 @@ struct CompactionRound: ~Copyable {
   private let deleteRetention: Duration
   private let deletionGrace: Duration
   private let clockSpread: Duration
-  /// The tombstones and markers that this round has removed are below this offset.
-  private var removedTombstonesEnd: Offset = .zero
+  /// The tombstones and markers that the segment being written lacks are below this offset.
+  private var removedTombstonesEnd: Offset?
   private let producers: ProducerTable
   private(set) var report = CompactionReport()
   private var keys: KeyOffsets
@@ -253,8 +253,8 @@ struct CompactionRound: ~Copyable {
     let segment = try self.writer!.finish(self.transactions.takeKept())
     self.writer = nil
     // Written down before the segment takes its place.
-    if self.plan.isCurrent {
-      self.plan.store.checkpoints.noteRemovedTombstones(below: self.removedTombstonesEnd, in: self.plan.topicPartition)
+    if let end: Offset = self.removedTombstonesEnd.take(), self.plan.isCurrent {
+      self.plan.store.checkpoints.noteRemoval(below: end, in: self.plan.topicPartition)
     }
     return self.plan.replacement(segment, of: group.lowerBound, count: group.count)
   }

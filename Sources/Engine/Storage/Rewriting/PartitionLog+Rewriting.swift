@@ -86,12 +86,13 @@ extension PartitionLog {
     return LogRewrite(plan, .compaction(round))
   }
 
-  /// Up to where compaction has finished, and has removed tombstones or markers. Nil if it has never changed this log.
-  public var compactionMarks: (compactedEnd: Offset, removedTombstonesEnd: Offset)? {
+  /// Up to where compaction has removed tombstones or markers, and how often in this process. Nil if it has never changed this log.
+  public var compactionMarks: (removedTombstonesEnd: Offset, removalCount: Int64)? {
     let compactedEnd: Offset = self.store.checkpoints.compactedEnd(of: self.topicPartition)
     let removedEnd: Offset? = self.store.checkpoints.removedTombstonesEnd(of: self.topicPartition)
     // Earlier releases and Kafka did not note what they removed.
-    return removedEnd == nil && compactedEnd == .zero ? nil : (compactedEnd, removedEnd ?? compactedEnd)
+    if removedEnd == nil, compactedEnd == .zero { return nil }
+    return (removedEnd ?? compactedEnd, self.store.checkpoints.removalCount(of: self.topicPartition))
   }
 
   /// Notes that this log is copied from one that lacks tombstones or markers below `end`. Returns whether the checkpoints have to be

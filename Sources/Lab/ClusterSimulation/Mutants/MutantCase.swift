@@ -207,6 +207,7 @@
       Self.changes("revertDropsCopies", scene: 17),
       Self.changes("electsUnfinishedCopy", scene: 18),
       Self.changes("recreatesUnseenTopic", scene: 19),
+      Self.changes("stampsByOwnClock", scene: 21),
       // The coordinators'.
       MutantCase("answersCoordinatedEarly", 20..<24, load: .groups),
       MutantCase("startsCoordinatorsEmpty", 20..<24, load: .groups, quick: true),

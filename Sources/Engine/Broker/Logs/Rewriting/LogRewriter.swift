@@ -248,8 +248,10 @@ final class LogRewriter: Sendable {
   }
 
   private func mayDelete(_ job: Job) -> Bool {
-    !job.compacts || job.partition.surroundings.lease.deletionTime(self.environment) != nil
-      || self.environment.makes(.finishesOutdatedCompaction)
+    guard job.compacts, !self.environment.makes(.finishesOutdatedCompaction) else { return true }
+    let lease: ServingLease = job.partition.surroundings.lease
+    // Its records may have been written after a config change that an earlier heartbeat did not show.
+    return lease.deletionTime(self.environment) != nil && lease.knowsChanges(before: job.began)
   }
 
   /// A compaction round ends with the configs that it began with.

@@ -56,7 +56,7 @@ struct FollowerLogWriter: Sendable {
     if data.readOffset >= 0 { answer.readEndOffset = Offset(data.readEndOffset) }
     answer.mustSync = data.mustSync
     if let marks = data.compactions.first {
-      answer.compaction = .init(compactedEnd: Offset(marks.compactedEnd), removedTombstonesEnd: Offset(marks.removedTombstonesEnd))
+      answer.compaction = .init(removedTombstonesEnd: Offset(marks.removedTombstonesEnd), removalCount: marks.removalCount)
     }
     var records: ByteBuffer?
     if case .bytes(let bytes)? = data.records, let range = Self.range(of: bytes) {
@@ -101,7 +101,7 @@ struct FollowerLogWriter: Sendable {
   {
     // Nobody waits for it, and what room there is others need.
     if !state.replica.isInSync, self.partition.surroundings.directory.reserve.isShort { return .appendFailed(.kafkaStorageError) }
-    let now = self.environment.wallClock()
+    let now: Timestamp = self.partition.surroundings.lease.timestamp(self.environment)
     do throws(StorageError) {
       if try self.deferIfBlocking(records, of: answer, &state, &effects) { return nil }
       var start = state.log.logStartOffset

@@ -91,10 +91,15 @@ struct LogRetention: Sendable {
     let ticket = try self.partition.withAttachedLog { state throws(StorageError) -> RetentionTicket? in
       guard state.isInService else { return nil }
       let expiryTime: Timestamp? = self.expiryTime(state)
-      if expiryTime != nil, !state.log.isTiered { expiryConfig = state.log.config }
-      var now: Timestamp = min(now, expiryTime ?? now)
+      if expiryTime != nil || state.log.isTiered { expiryConfig = state.log.config }
+      let permitted: Timestamp? = self.partition.surroundings.lease.deletionTime(self.partition.environment)?.earliest
+      var now: Timestamp = min(now, expiryTime ?? permitted ?? now)
       if self.partition.environment.makes(.expiresRecordsEarly) { now = Timestamp(now.rawValue + 1_000) }
-      let uploadedEnd: Offset = state.tiering.remote?.uploadedEnd(of: state.log.lineage) ?? .zero
+      // By a newer config, the objects may be gone. But a broker with a full disk may be unable to store that config.
+      let configOffset: Offset? = self.partition.surroundings.lease.currentConfigOffset(self.partition.environment)
+      let mayDrop: Bool = configOffset != nil || self.partition.surroundings.directory.reserve.isShort
+      let remote: RemotePartition? = mayDrop ? state.tiering.remote : nil
+      let uploadedEnd: Offset = remote?.uploadedEnd(of: state.log.lineage, configOffset: configOffset) ?? .zero
       return try state.log.beginRetention(
         highWatermark: state.highWatermark, uploadedEnd: uploadedEnd, now: now, isDiskFull: isDiskFull, expiresRecords: expiryTime != nil)
     }
@@ -110,7 +115,8 @@ struct LogRetention: Sendable {
       do throws(StorageError) {
         let before: Offset = state.log.logStartOffset
         // The role or the configs may have changed while the ticket ran.
-        let isWanted: Bool = expiryConfig.map { $0.hasSameRetention(as: state.log.config) && self.expiryTime(state) != nil } ?? true
+        let isWanted: Bool =
+          expiryConfig.map { $0.hasSameRetention(as: state.log.config) && (state.log.isTiered || self.expiryTime(state) != nil) } ?? true
         let removal = try state.log.completeRetention(ticket, isCheckpointed: isCheckpointed, isWanted: isWanted)
         self.noteLogStart(&state, &effects)
         if removal != nil, !state.log.isTiered || state.log.logStartOffset > before { start = state.log.logStartOffset }

@@ -109,7 +109,8 @@ struct MirrorLogWriter: Sendable {
       self.partition.handle(.appended(endOffset: state.log.logEndOffset), &state, &effects)
       PartitionFlusher(self.partition).noteAppend(didRoll: didRoll, &state)
     }
-    do { didRoll = try state.log.appendAsFollower(batches, now: environment.wallClock())?.didRoll == true } catch {
+    let time: Timestamp = self.partition.surroundings.lease.timestamp(environment)
+    do { didRoll = try state.log.appendAsFollower(batches, now: time)?.didRoll == true } catch {
       if state.appendFailures.fail() || state.log.state != .online { effects.appendFailure = error }
       throw Self.fault("\(error)")
     }
@@ -127,6 +128,8 @@ struct MirrorLogWriter: Sendable {
   func advanceLogStart(to offset: Offset) {
     guard self.partition.ledEpoch == self.epoch else { return }
     _ = LogRetention(self.partition).deleteRecords(before: offset.rawValue, clientID: nil, isLogged: false)
+    // After a promotion, nobody would delete these records again.
+    self.partition.state.withLock { if $0.isInService { LogStartRecorder(self.partition).storeIfNeeded(&$0) } }
   }
 
   /// The caller finds out whether it worked when it opens the log again.

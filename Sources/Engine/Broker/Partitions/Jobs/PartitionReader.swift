@@ -191,8 +191,8 @@ struct PartitionReader: Sendable {
         return FetchRead(self.readErrorCode(error))
       }
       read.mustSync = fetch.syncedOffset != nil && state.replica.leader.awaitsSync(of: replica.node)
-      if start < read.highWatermark, let marks = state.log.compactionMarks {
-        read.compaction = CompactionMarks(compactedEnd: marks.compactedEnd, removedTombstonesEnd: marks.removedTombstonesEnd)
+      if state.replica.leader.mayLackCommitted(replica.node, endingAt: start), let marks = state.log.compactionMarks {
+        read.compaction = CompactionMarks(removedTombstonesEnd: marks.removedTombstonesEnd, removalCount: marks.removalCount)
       }
       read.logEndOffset = state.log.logEndOffset
       read.owesOffsets = state.replica.leader.owesOffsets(to: replica.node)

@@ -56,6 +56,8 @@ struct PartitionTiering: Sendable {
         segments: state.log.segmentSummaries(failure: &failure), remoteMaxTimestamp: state.log.remoteMaxTimestamp,
         config: config, time: expiryTime ?? environment.wallClock())
       (log.inheritedEnd, log.isCopy) = (state.tiering.inheritedEnd, state.settings.isReadOnly)
+      log.configOffset = self.partition.surroundings.lease.currentConfigOffset(environment)
+      log.configConfirmedAt = self.partition.surroundings.lease.confirmedAt
       log.restoreSource = state.log.config.restoreSource(of: self.partition.key.partition)
       log.truncationOffset = state.log.isTiered ? state.settings.mirroring?.truncationOffsets[self.partition.key.partition] : nil
       log.fault = failure.map { TieringFault(.localDisk, "uploads or retention wait for a local file: \($0)") }

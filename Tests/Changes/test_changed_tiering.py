@@ -1,0 +1,90 @@
+"""A follower with late metadata deletes no records by a tiering config that no longer applies."""
+
+import pytest
+
+from changing_cluster import happens_within
+from single_requests import TOPIC
+
+FIRST = [f"first-{number}:" + "a" * 1_500 for number in range(30)]
+SECOND = [f"second-{number}:" + "b" * 1_500 for number in range(30)]
+OFF = {"remote.storage.enable": "false", "remote.log.delete.on.disable": "true", "local.retention.bytes": -2}
+
+pytestmark = pytest.mark.long
+
+
+@pytest.fixture
+def cluster(brokers, tmp_path):
+    store = {"remote.log.storage.system.enable": "true", "remote.storage.url": f"file://{tmp_path}/store"}
+    cluster = brokers(3, store | {"remote.log.manager.task.interval.ms": 200})
+    cluster.store = tmp_path / "store"
+    configs = {"remote.storage.enable": "true", "segment.bytes": 4_096, "retention.ms": -1, "min.insync.replicas": 2}
+    cluster.create_topic([1, 2, 3], configs, records=[])
+    return cluster
+
+
+def alter(cluster, configs):
+    cluster.apus("topic", "alter", TOPIC, *(f"--config={key}={value}" for key, value in configs.items()))
+
+
+def write_singly(cluster, records):
+    for each in records:
+        cluster.write([each])
+
+
+def local_start(cluster, number):
+    return int(cluster.segments(number)[0].stem)
+
+
+def wait_until_the_objects_are_deleted(cluster):
+    cluster.wait_for(lambda: not any(cluster.store.rglob("*.log*")), "the objects are deleted")
+    cluster.expect_records(FIRST[6:])
+
+
+def expect_on_the_follower(cluster, records):
+    cluster.deliver_metadata()
+    cluster.wait_for_isr(1, 2, 3)
+    happens_within(2, lambda: cluster.records() != records)
+    cluster.stop(1)
+    assert cluster.wait_for_leader() == 2
+    cluster.expect_records(records)
+
+
+def test_tiering_is_turned_off(cluster):
+    write_singly(cluster, FIRST)
+    alter(cluster, {"local.retention.bytes": 35_000})
+    cluster.wait_for(lambda: {local_start(cluster, number) for number in (1, 2, 3)} == {6}, "local retention")
+    cluster.delay_metadata(2)
+    alter(cluster, OFF)
+    wait_until_the_objects_are_deleted(cluster)
+    write_singly(cluster, SECOND)
+    happens_within(2, lambda: local_start(cluster, 2) > 6)
+    expect_on_the_follower(cluster, FIRST[6:] + SECOND)
+
+
+def test_tiering_is_turned_off_and_on_again(cluster):
+    write_singly(cluster, FIRST)
+    alter(cluster, {"local.retention.bytes": 35_000})
+    cluster.wait_for(lambda: {local_start(cluster, number) for number in (1, 2, 3)} == {6}, "local retention")
+    cluster.delay_metadata(2)
+    alter(cluster, OFF)
+    wait_until_the_objects_are_deleted(cluster)
+    # The leader now keeps its records on disk, because it cannot upload them.
+    cluster.configure("remote.log.manager.copy.max.bytes.per.second=1")
+    alter(cluster, {"remote.storage.enable": "true", "remote.log.delete.on.disable": "false", "local.retention.bytes": 35_000})
+    write_singly(cluster, SECOND)
+    cluster.deliver_metadata()
+    assert not happens_within(3, lambda: local_start(cluster, 2) > max(local_start(cluster, 1), 8))
+
+
+def test_tiering_is_turned_on_again(cluster):
+    alter(cluster, OFF)
+    cluster.wait_for_metadata()
+    cluster.delay_metadata(2)
+    cluster.pause(2)
+    alter(cluster, {"remote.storage.enable": "true", "remote.log.delete.on.disable": "false", "local.retention.bytes": 10_000})
+    write_singly(cluster, FIRST)
+    cluster.wait_for(lambda: local_start(cluster, 1) >= 20, "local retention")
+    cluster.resume(2)
+    cluster.wait_for_isr(1, 2, 3)
+    happens_within(1, lambda: cluster.records() != FIRST)
+    expect_on_the_follower(cluster, FIRST)

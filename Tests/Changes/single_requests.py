@@ -72,7 +72,7 @@ def delete_records(node, before, timeout_ms=TIMEOUT_MS):
 
 def produce(node, records, timeout_ms=TIMEOUT_MS, transaction=None):
     """One batch with acks=all. Each record is "KEY:VALUE", or only "KEY" for a tombstone."""
-    producer_id, epoch, sequence = (transaction.producer_id, transaction.epoch, 0) if transaction else (-1, -1, -1)
+    producer_id, epoch, sequence = (transaction.producer_id, transaction.epoch, transaction.sequence) if transaction else (-1, -1, -1)
     builder = DefaultRecordBatchBuilder(2, 0, bool(transaction), producer_id, epoch, sequence, 1 << 20)
     for offset, record in enumerate(records):
         key, _, value = record.encode().partition(b":")
@@ -116,14 +116,14 @@ def committed_offset(node, group):
 
 
 class Transaction:
-    """One transaction with one batch. Each step is repeated until it succeeds."""
+    """A transactional producer. Each step is repeated until it succeeds."""
 
     name = "payments"
 
     def __init__(self, cluster):
         self.cluster = cluster
         response = self.ask(producer.InitProducerIdRequest[1](transactional_id=self.name, transaction_timeout_ms=600_000))
-        self.producer_id, self.epoch = response.producer_id, response.producer_epoch
+        self.producer_id, self.epoch, self.sequence = response.producer_id, response.producer_epoch, 0
 
     def coordinator(self):
         return self.cluster.coordinator(self.name, TRANSACTION)
@@ -141,6 +141,7 @@ class Transaction:
             v3_and_below_topics=[(TOPIC, [0])])
         self.ask(request, lambda response: response.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code)
         self.cluster.write(records, transaction=self)
+        self.sequence += len(records)
 
     def end(self, commit):
         self.ask(producer.EndTxnRequest[1](

@@ -1,6 +1,7 @@
 """A broker with late metadata does not mistake a new topic for a deleted one, and is fenced if it stays late."""
 
 import re
+import time
 
 import pytest
 
@@ -33,6 +34,26 @@ def test_a_transaction_commits_in_a_recreated_topic(brokers):
     transaction.end(commit=True)
     # The next producer gets its epoch only after the markers are written.
     Transaction(cluster)
+    cluster.deliver_metadata()
+    cluster.expect_records(NEW, "--read-committed")
+
+
+def test_a_late_coordinator_keeps_the_marker_for_a_recreated_topic(brokers):
+    cluster = brokers(3, {"transaction.partition.verification.enable": "false"})
+    transaction = Transaction(cluster)
+    late = transaction.coordinator()
+    other = min(set(cluster.nodes) - {late})
+    cluster.create_topic([other], records=[])
+    transaction.write(["first:value"])
+    assert requests.delete_topic(cluster.informed) is None
+    cluster.wait_for_metadata()
+    # The controller learns from a heartbeat that the coordinator knows of the deletion.
+    time.sleep(2)
+    cluster.delay_metadata(late)
+    cluster.create_topic([other], records=[])
+    cluster.wait_for(lambda: requests.produce(cluster.nodes[other], NEW, transaction=transaction) is None, "the write")
+    transaction.end(commit=True)
+    time.sleep(3)
     cluster.deliver_metadata()
     cluster.expect_records(NEW, "--read-committed")
 

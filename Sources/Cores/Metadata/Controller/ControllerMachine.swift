@@ -20,7 +20,7 @@ public struct ControllerMachine: Sendable {
   private var catchUpOffsets: [NodeID: Offset] = [:]
   /// Of the last record by which a broker in controlled shutdown lost a partition.
   private var shutdownOffsets: [NodeID: Offset] = [:]
-  /// No config record comes after this offset.
+  /// No config or new partition comes after this offset.
   public private(set) var configOffset: Offset
   private(set) var deletedTopics: DeletedTopicNames
   /// The floating addresses of unregistered brokers that an heir held, by owner. The heir's command may still be moving one.
@@ -95,8 +95,8 @@ public struct ControllerMachine: Sendable {
       if let isFenced = change.isFenced { self.noteFencing(change.nodeID, change.epoch, isFenced, offset) }
     case .fenceBroker(let id, let epoch): self.noteFencing(id, epoch, true, offset)
     case .unfenceBroker(let id, let epoch): self.noteFencing(id, epoch, false, offset)
-    case .config: self.configOffset = offset
-    case .topic, .partition, .partitionChange, .removeTopic, .featureLevel, .producerIDs, .clearEligibleLeaderReplicas,
+    case .config, .partition: self.configOffset = offset
+    case .topic, .partitionChange, .removeTopic, .featureLevel, .producerIDs, .clearEligibleLeaderReplicas,
       .registerController, .unregisterController, .mirror, .bucket, .receipt, .leaderRestriction, .security, .kafka, .noOp:
       break
     }

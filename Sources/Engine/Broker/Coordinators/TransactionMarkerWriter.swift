@@ -2,6 +2,7 @@ import Environment
 import Metadata
 import Model
 import Peers
+import Transactions
 import Wire
 
 /// WriteTxnMarkers: a transaction's coordinator, or who ends a transaction that none knows of, has partitions told how it ended.
@@ -21,7 +22,8 @@ final class TransactionMarkerWriter: Sendable {
     for marker in request.markers {
       let end = TransactionMarker(
         producerID: ProducerID(marker.producerId), producerEpoch: ProducerEpoch(marker.producerEpoch), isCommit: marker.transactionResult,
-        coordinatorEpoch: marker.coordinatorEpoch, transactionVersion: marker.transactionVersion)
+        coordinatorEpoch: marker.coordinatorEpoch, transactionVersion: marker.transactionVersion,
+        attempt: marker.attempts.first.map { .init(sender: $0.sender, sequence: $0.sequence, leaderEpoch: LeaderEpoch($0.leaderEpoch)) })
       for topic in marker.topics { ends += topic.partitionIndexes.map { (end, TopicPartition(topic.name, PartitionID($0))) } }
     }
     self.end(ends, isFromCoordinator: context.isFromTransactionCoordinator) { codes in

@@ -17,7 +17,10 @@ final class TransactionMarkers: Sendable {
     var marker: TransactionMarker
     var partition: TopicPartition
     var outcome: TransactionOutcome
+    /// Each partition of the transaction was created before this.
+    var sentAt: Instant
     var attempt = 0
+    var leaderEpoch: LeaderEpoch = .unknown
   }
   private struct Line: Sendable {
     var orders: [Order] = []
@@ -27,7 +30,7 @@ final class TransactionMarkers: Sendable {
   private static var openMax: Int { 3 }
   private static var ordersPerRequest: Int { 2_000 }
   private static var timeout: Duration { .seconds(10) }
-  /// With their pauses 1.3 seconds.
+  /// With their pauses 1.3 seconds. Controllers of Kafka and of earlier releases do not say how current a broker's metadata is.
   private static var attemptsToFind: Int { 7 }
 
   private let node: NodeContext
@@ -35,6 +38,7 @@ final class TransactionMarkers: Sendable {
   private let coordinators: Coordinators<TransactionMachine<TransactionReply>>
   private let writer: TransactionMarkerWriter
   private let peers: BrokerClient
+  private let requestCount: Atomic<Int64> = Atomic(0)
   private let lines = Mutex<[NodeID: Line]>([:])
 
   init(
@@ -55,20 +59,21 @@ final class TransactionMarkers: Sendable {
     let marker = TransactionMarker(
       producerID: outcome.producerID, producerEpoch: outcome.epoch, isCommit: outcome.isCommit, coordinatorEpoch: epoch.rawValue,
       transactionVersion: Int8(clamping: outcome.clientVersion))
-    self.dispatch(outcome.partitions.map { Order(marker: marker, partition: $0, outcome: outcome) })
+    let now: Instant = self.node.environment.now()
+    self.dispatch(outcome.partitions.map { Order(marker: marker, partition: $0, outcome: outcome, sentAt: now) })
   }
 
   /// Gives each order to the partition's present leader.
   private func dispatch(_ orders: [Order]) {
     let catalog = self.cache.catalog
     var (leaders, gone, again): ([NodeID: [Order]], [Order], [Order]) = ([:], [], [])
-    for order in orders {
+    for var order in orders {
       guard let topic = catalog.image.topic(order.partition.topic), topic[order.partition.partition] != nil else {
-        // So new that this broker has not heard of it; or, after a while, deleted, and nobody will read it.
-        if order.attempt >= Self.attemptsToFind { gone.append(order) } else { again.append(order) }
+        if self.isDeleted(order) { gone.append(order) } else { again.append(order) }
         continue
       }
-      let leader = catalog.leader(.id(topic.id), order.partition.partition)?.0 ?? .none
+      let (leader, epoch): (NodeID, LeaderEpoch) = catalog.leader(.id(topic.id), order.partition.partition) ?? (.none, .unknown)
+      order.leaderEpoch = epoch
       if leader == .none { again.append(order) } else { leaders[leader, default: []].append(order) }
     }
     self.conclude(gone)
@@ -77,6 +82,13 @@ final class TransactionMarkers: Sendable {
       self.lines.withLock { $0[leader, default: Line()].orders += orders }
       self.pump(leader)
     }
+  }
+
+  /// Otherwise the partition may be so new that this broker has not heard of it.
+  private func isDeleted(_ order: Order) -> Bool {
+    guard order.attempt >= Self.attemptsToFind else { return false }
+    if self.coordinator(of: order.outcome)?.partition.surroundings.lease.knowsChanges(before: order.sentAt) == false { return false }
+    return self.cache.catalog.image.topic(order.partition.topic)?[order.partition.partition] == nil
   }
 
   private func pump(_ leader: NodeID) {
@@ -110,14 +122,18 @@ final class TransactionMarkers: Sendable {
     }
     var request = WriteTxnMarkersRequest()
     var rest = orders[...]
-    while let marker = rest.first?.marker {
-      let same = rest.prefix { $0.marker == marker }
+    let sequence: Int64 = self.requestCount.add(1, ordering: .relaxed).newValue
+    while let first = rest.first {
+      let (marker, epoch): (TransactionMarker, LeaderEpoch) = (first.marker, first.leaderEpoch)
+      let isNumbered: Bool = marker.transactionVersion < 2
+      let same = rest.prefix { $0.marker == marker && (!isNumbered || $0.leaderEpoch == epoch) }
       request.markers.append(
         .init(
           producerId: marker.producerID.rawValue, producerEpoch: marker.producerEpoch.rawValue, transactionResult: marker.isCommit,
           topics: same.map { $0.partition }.byTopic.map { .init(name: $0, partitionIndexes: $1) },
           coordinatorEpoch: marker.coordinatorEpoch,
-          transactionVersion: marker.transactionVersion))
+          transactionVersion: marker.transactionVersion,
+          attempts: isNumbered ? [.init(sender: self.node.incarnationID, sequence: sequence, leaderEpoch: epoch.rawValue)] : []))
       rest = rest[same.endIndex...]
     }
     peer.call(request, timeout: Self.timeout) { result in

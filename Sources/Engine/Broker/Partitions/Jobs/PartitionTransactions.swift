@@ -7,6 +7,7 @@ import Records
 import Replication
 import Storage
 import Synchronization
+import Transactions
 
 /// The end of a transaction, as its coordinator has it written to each partition.
 struct TransactionMarker: Hashable, Sendable {
@@ -16,6 +17,8 @@ struct TransactionMarker: Hashable, Sendable {
   var coordinatorEpoch: Int32
   /// 2 where every transaction has an epoch of its own (KIP-890): then a marker that comes late is told from one that is due.
   var transactionVersion: Int8
+  /// Nil from Kafka, earlier releases and operators, and with transaction version 2.
+  var attempt: MarkerAttempt?
 
   func batch(timestamp: Timestamp) -> ByteBuffer {
     let marker = EndTransactionMarker(isCommit: self.isCommit, coordinatorEpoch: self.coordinatorEpoch)
@@ -37,6 +40,7 @@ struct PartitionTransactions: Sendable {
   /// Stored in `Partition.State`, under the partition lock. Each leader epoch starts with a new one.
   struct State: Sendable {
     fileprivate var verifications: TransactionVerifications = TransactionVerifications()
+    fileprivate var markers: MarkerOrder = MarkerOrder()
   }
 
   private let partition: Partition
@@ -102,6 +106,9 @@ struct PartitionTransactions: Sendable {
 
   /// Runs under the lock, just before the marker is appended. Returns an error if it must not be.
   static func admit(_ marker: TransactionMarker, _ state: inout Partition.State) throws(StorageError) -> ErrorCode? {
+    if let attempt = marker.attempt, !state.transactions.markers.admits(attempt, in: state.replica.leader.epoch) {
+      return .notLeaderOrFollower
+    }
     // From version 2 on, the marker's higher epoch keeps late batches out, and a pending verification is for the next transaction.
     if marker.transactionVersion < 2 { state.transactions.verifications.end(marker.producerID) }
     guard marker.transactionVersion >= 2, let producer = try state.log.producerTable()[marker.producerID],

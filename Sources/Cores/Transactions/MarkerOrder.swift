@@ -1,0 +1,38 @@
+import Model
+
+/// Says which attempt to write a marker this is.
+public struct MarkerAttempt: Hashable, Sendable {
+  /// The incarnation ID of the coordinator's broker.
+  public var sender: KafkaUUID
+  /// Grows with each request of that sender.
+  public var sequence: Int64
+  /// Of the partition, as the sender knows it.
+  public var leaderEpoch: LeaderEpoch
+
+  public init(sender: KafkaUUID, sequence: Int64, leaderEpoch: LeaderEpoch) {
+    (self.sender, self.sequence, self.leaderEpoch) = (sender, sequence, leaderEpoch)
+  }
+}
+
+/// Rejects a marker that arrives after a later attempt, within one leader epoch of a partition.
+///
+/// Before transaction version 2, a producer's transactions share an epoch, so such a marker would end the next one.
+public struct MarkerOrder: Sendable {
+  private static let senderCountMax: Int = 256
+  /// The sender that was heard last comes last.
+  private var latest: [MarkerAttempt] = []
+
+  public init() {}
+
+  public mutating func admits(_ attempt: MarkerAttempt, in epoch: LeaderEpoch) -> Bool {
+    // Another leader may have had the later attempt.
+    guard attempt.leaderEpoch >= epoch else { return false }
+    if let index = self.latest.lastIndex(where: { $0.sender == attempt.sender }) {
+      guard self.latest[index].sequence <= attempt.sequence else { return false }
+      self.latest.remove(at: index)
+    }
+    if self.latest.count == Self.senderCountMax { self.latest.removeFirst() }
+    self.latest.append(attempt)
+    return true
+  }
+}

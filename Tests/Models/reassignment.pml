@@ -166,7 +166,7 @@ end:
             assigned = assigned | replicas
           }
        :: d_step {
-            n == 0 && (adding | removing) && mayCancel && mayDrop(adding & running) ->
+            n == 0 && (adding | removing) && mayCancel && mayDrop(adding & (running | holders)) ->
             printf("operator: cancels\n");
             before = holders; revert();
             needed = min(MINIMUM, count(assigned));

@@ -153,14 +153,26 @@ struct ChangeSafetyTests {
     return cluster.compare([1: [0: 2], 3: [0: 2]]) == -1
   }
 
-  @Test func aComparisonWaitsForAnUnregisteredHolder() throws {
+  @Test(arguments: [false, true]) func aComparisonWaitsForAnUnregisteredHolder(isRemoving: Bool) throws {
     var cluster = try Cluster()
+    if isRemoving { #expect(try cluster.reassign([2, 3, 4]) == nil) }
+    try cluster.fence(4)
     try cluster.fence(3, 2, 1)
     try cluster.harness.run(UnregisterBroker(nodeID: NodeID(1)))
     try cluster.restart(2, 3)
     #expect(cluster.compare([2: [0: 2], 3: [0: 2]]) == -1)
     try cluster.restart(1)
     #expect(cluster.compare([1: [0: 7], 2: [0: 2], 3: [0: 2]]) == 1)
+  }
+
+  @Test func aCancellationKeepsASuspectOfAnOfflinePartition() throws {
+    var cluster = try Cluster(replicas: [1, 2])
+    #expect(try cluster.reassign([1, 2, 3, 4]) == nil)
+    try cluster.harness.alter(cluster.id, [1, 2, 3])
+    try cluster.fence(1, 3, 2)
+    try cluster.restart(3)
+    try cluster.fence(3, 4)
+    #expect(try cluster.reassign(nil) == .invalidReplicaAssignment)
   }
 
   @Test func theElectedLogStartOutlastsAFencingOfThatLeader() throws {

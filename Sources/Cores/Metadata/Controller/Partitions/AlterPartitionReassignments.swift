@@ -95,7 +95,8 @@ public struct AlterPartitionReassignments: RetriableRequest {
     }
     // A replica that leads now would go: somebody has to be there whose log can be the longest.
     let leavesNobody = plan.partition.hasLeader && !plan.original.contains(where: plan.mayLead)
-    let survivor: NodeID? = plan.partition.hasLeader ? nil : plan.addingReplicas.first(where: plan.mayLead)
+    let copies: [NodeID] = plan.addingReplicas.filter { plan.mayLead($0) || plan.partition.formerMembers.contains($0) }
+    let survivor: NodeID? = plan.partition.hasLeader ? nil : copies.first
     if plan.revert() || (allowsUnclean && !leavesNobody) {
       guard let survivor else { return }
       throw ApiError(

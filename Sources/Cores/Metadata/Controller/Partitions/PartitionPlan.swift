@@ -237,6 +237,12 @@ struct PartitionPlan {
     self.suspects = self.canCommit ? [] : self.suspects.filter { !self.inSyncReplicas.contains($0) && self.assignedReplicas.contains($0) }
   }
 
+  /// Whether an unregistered broker has to stay in the assignment of an offline partition, so that a comparison waits for its log.
+  func awaitsDeparted(_ node: NodeID) -> Bool {
+    self.mayKeepLog && self.comparesLogs && !self.partition.hasLeader && self.partition.formerMembers.contains(node)
+      && !self.holders.isEmpty && !self.holders.contains(where: self.mayLead)
+  }
+
   /// If a former member goes and no holder is left, no comparison can show that a log is complete. Otherwise a comparison has to wait for
   /// an unregistered one, because the other holders may have crashed too.
   private mutating func settleDeparture() {

@@ -6,11 +6,12 @@ public struct MarkerAttempt: Hashable, Sendable {
   public var sender: KafkaUUID
   /// Grows with each request of that sender.
   public var sequence: Int64
-  /// Of the partition, as the sender knows it.
+  /// This and the epoch are of the partition, as the sender knows it.
+  public var topicID: KafkaUUID
   public var leaderEpoch: LeaderEpoch
 
-  public init(sender: KafkaUUID, sequence: Int64, leaderEpoch: LeaderEpoch) {
-    (self.sender, self.sequence, self.leaderEpoch) = (sender, sequence, leaderEpoch)
+  public init(sender: KafkaUUID, sequence: Int64, topicID: KafkaUUID, leaderEpoch: LeaderEpoch) {
+    (self.sender, self.sequence, self.topicID, self.leaderEpoch) = (sender, sequence, topicID, leaderEpoch)
   }
 }
 
@@ -24,9 +25,9 @@ public struct MarkerOrder: Sendable {
 
   public init() {}
 
-  public mutating func admits(_ attempt: MarkerAttempt, in epoch: LeaderEpoch) -> Bool {
-    // Another leader may have had the later attempt.
-    guard attempt.leaderEpoch >= epoch else { return false }
+  public mutating func admits(_ attempt: MarkerAttempt, for topicID: KafkaUUID, in epoch: LeaderEpoch) -> Bool {
+    // The attempts of another epoch, or for another topic of this name, are not known here.
+    guard attempt.topicID == topicID, attempt.leaderEpoch == epoch else { return false }
     if let index = self.latest.lastIndex(where: { $0.sender == attempt.sender }) {
       guard self.latest[index].sequence <= attempt.sequence else { return false }
       self.latest.remove(at: index)

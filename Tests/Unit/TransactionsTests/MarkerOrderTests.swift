@@ -5,11 +5,13 @@ import Transactions
 struct MarkerOrderTests {
   @Test func aMarkerThatWasOvertakenIsRejected() {
     var order = MarkerOrder()
-    func admits(_ sender: UInt64, _ sequence: Int64, epoch: Int32 = 4) -> Bool {
-      let attempt = MarkerAttempt(sender: KafkaUUID(high: 1, low: sender), sequence: sequence, leaderEpoch: LeaderEpoch(epoch))
-      return order.admits(attempt, in: LeaderEpoch(4))
+    func admits(_ sender: UInt64, _ sequence: Int64, epoch: Int32 = 4, topic: UInt64 = 1) -> Bool {
+      let attempt = MarkerAttempt(
+        sender: KafkaUUID(high: 1, low: sender), sequence: sequence, topicID: KafkaUUID(high: 2, low: topic),
+        leaderEpoch: LeaderEpoch(epoch))
+      return order.admits(attempt, for: KafkaUUID(high: 2, low: 1), in: LeaderEpoch(4))
     }
     #expect([admits(1, 7), admits(1, 7), admits(2, 1), admits(1, 6), admits(1, 8, epoch: 3)] == [true, true, true, false, false])
-    #expect(admits(1, 8, epoch: 5))
+    #expect([admits(1, 8, epoch: 5), admits(1, 8, topic: 2), admits(1, 8)] == [false, false, true])
   }
 }

@@ -23,7 +23,9 @@ final class TransactionMarkerWriter: Sendable {
       let end = TransactionMarker(
         producerID: ProducerID(marker.producerId), producerEpoch: ProducerEpoch(marker.producerEpoch), isCommit: marker.transactionResult,
         coordinatorEpoch: marker.coordinatorEpoch, transactionVersion: marker.transactionVersion,
-        attempt: marker.attempts.first.map { .init(sender: $0.sender, sequence: $0.sequence, leaderEpoch: LeaderEpoch($0.leaderEpoch)) })
+        attempt: marker.attempts.first.map {
+          .init(sender: $0.sender, sequence: $0.sequence, topicID: $0.topicId, leaderEpoch: LeaderEpoch($0.leaderEpoch))
+        })
       for topic in marker.topics { ends += topic.partitionIndexes.map { (end, TopicPartition(topic.name, PartitionID($0))) } }
     }
     self.end(ends, isFromCoordinator: context.isFromTransactionCoordinator) { codes in

@@ -20,6 +20,7 @@ final class TransactionMarkers: Sendable {
     /// Each partition of the transaction was created before this.
     var sentAt: Instant
     var attempt = 0
+    var topicID: KafkaUUID = .zero
     var leaderEpoch: LeaderEpoch = .unknown
   }
   private struct Line: Sendable {
@@ -73,7 +74,7 @@ final class TransactionMarkers: Sendable {
         continue
       }
       let (leader, epoch): (NodeID, LeaderEpoch) = catalog.leader(.id(topic.id), order.partition.partition) ?? (.none, .unknown)
-      order.leaderEpoch = epoch
+      (order.topicID, order.leaderEpoch) = (topic.id, epoch)
       if leader == .none { again.append(order) } else { leaders[leader, default: []].append(order) }
     }
     self.conclude(gone)
@@ -126,14 +127,15 @@ final class TransactionMarkers: Sendable {
     while let first = rest.first {
       let (marker, epoch): (TransactionMarker, LeaderEpoch) = (first.marker, first.leaderEpoch)
       let isNumbered: Bool = marker.transactionVersion < 2
-      let same = rest.prefix { $0.marker == marker && (!isNumbered || $0.leaderEpoch == epoch) }
+      let same = rest.prefix { $0.marker == marker && (!isNumbered || ($0.topicID == first.topicID && $0.leaderEpoch == epoch)) }
       request.markers.append(
         .init(
           producerId: marker.producerID.rawValue, producerEpoch: marker.producerEpoch.rawValue, transactionResult: marker.isCommit,
           topics: same.map { $0.partition }.byTopic.map { .init(name: $0, partitionIndexes: $1) },
           coordinatorEpoch: marker.coordinatorEpoch,
           transactionVersion: marker.transactionVersion,
-          attempts: isNumbered ? [.init(sender: self.node.incarnationID, sequence: sequence, leaderEpoch: epoch.rawValue)] : []))
+          attempts: isNumbered
+            ? [.init(sender: self.node.incarnationID, sequence: sequence, topicId: first.topicID, leaderEpoch: epoch.rawValue)] : []))
       rest = rest[same.endIndex...]
     }
     peer.call(request, timeout: Self.timeout) { result in

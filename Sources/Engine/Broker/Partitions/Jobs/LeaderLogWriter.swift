@@ -207,7 +207,7 @@ struct LeaderLogWriter: Sendable {
   /// Appends a transaction's marker. The result is as for `write`.
   func end(_ marker: TransactionMarker) -> (Result<WrittenEnd, ErrorCode.Refusal>, Effects) {
     self.write([marker.batch(timestamp: self.partition.surroundings.lease.timestamp(self.environment))]) { state throws(StorageError) in
-      state.settings.isReadOnly ? .policyViolation : try PartitionTransactions.admit(marker, &state)
+      state.settings.isReadOnly ? .policyViolation : try PartitionTransactions.admit(marker, to: self.partition.topicID, &state)
     }
   }
 }

@@ -105,8 +105,8 @@ struct PartitionTransactions: Sendable {
   // MARK: - Ending
 
   /// Runs under the lock, just before the marker is appended. Returns an error if it must not be.
-  static func admit(_ marker: TransactionMarker, _ state: inout Partition.State) throws(StorageError) -> ErrorCode? {
-    if let attempt = marker.attempt, !state.transactions.markers.admits(attempt, in: state.replica.leader.epoch) {
+  static func admit(_ marker: TransactionMarker, to topicID: KafkaUUID, _ state: inout Partition.State) throws(StorageError) -> ErrorCode? {
+    if let attempt = marker.attempt, !state.transactions.markers.admits(attempt, for: topicID, in: state.replica.leader.epoch) {
       return .notLeaderOrFollower
     }
     // From version 2 on, the marker's higher epoch keeps late batches out, and a pending verification is for the next transaction.

@@ -93,6 +93,23 @@ def test_the_clock_of_a_leader_that_sets_timestamps_jumps_back(brokers):
     expect_deletion_only_when_due(cluster, "retention.ms")
 
 
+@pytest.mark.long
+def test_a_follower_compacts_by_its_own_default_only_if_its_leader_does(brokers):
+    cluster = brokers(3)
+    cluster.stop(FOLLOWER)
+    cluster.nodes[FOLLOWER].settings["log.cleanup.policy"] = "compact"
+    cluster.restart(FOLLOWER)
+    cluster.create_topic([1, 2, 3], SMALL_SEGMENTS, records=VERSIONS)
+
+    def is_compacted():
+        cluster.close_segment()
+        return b"key\x020" not in cluster.segments(FOLLOWER)[0].read_bytes()
+
+    assert not happens_within(2, is_compacted)
+    cluster.alter("cleanup.policy", "compact")
+    cluster.wait_for(is_compacted, "the follower compacts")
+
+
 @pytest.mark.long_except("cleanup.policy-delete")
 @pytest.mark.parametrize(("key", "value"), [("cleanup.policy", "delete"), ("min.compaction.lag.ms", HOUR_MS)])
 def test_a_compaction_round_stops_when_its_settings_change(brokers, key, value):

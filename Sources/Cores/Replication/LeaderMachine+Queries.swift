@@ -19,7 +19,8 @@ extension LeaderMachine {
   public var lowWatermark: Offset {
     var low = self.log.logStartOffset
     for follower in self.followers {
-      guard follower.standing?.isFenced == false || (self.isElectable(follower) && self.mutant != .deletesWithoutElectable) else { continue }
+      let isElectable: Bool = self.isElectable(follower) && self.mutant != .deletesWithoutElectable
+      guard follower.standing?.isFenced == false || isElectable else { continue }
       low = min(low, follower.logStartOffset)
     }
     return low

@@ -4,7 +4,7 @@ import Model
 public struct CompactionMarks: Hashable, Sendable {
   /// They were all below this offset.
   public var removedTombstonesEnd: Offset
-  /// Changes before each removal. It can be compared only within one leader epoch.
+  /// Changes with each removal. It can be compared only within one leader epoch.
   public var removalCount: Int64
 
   public init(removedTombstonesEnd: Offset, removalCount: Int64) {
@@ -16,8 +16,8 @@ public struct CompactionMarks: Hashable, Sendable {
 /// Decides whether a follower may resume its log, or has to copy it again.
 ///
 /// A log that ends before a removed tombstone or marker may have the records that it deleted, aborted or committed, and would never learn
-/// of that. Compaction removes those records first, so a copy is safe if all of it comes from one leader that has removed no more since
-/// it began. Only the running process knows when its copy began.
+/// of that. A copy is safe if all of it comes from one leader that has removed no more since it began. Only the running process knows
+/// when that was.
 struct MissedTombstoneRule: Sendable {
   private enum Source: Equatable {
     case unknown

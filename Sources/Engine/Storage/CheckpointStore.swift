@@ -166,12 +166,7 @@ final class CheckpointStore: Sendable {
     }
   }
 
-  /// Notes that this replica's own compaction is about to remove tombstones or markers below `end`.
-  func noteRemoval(below end: Offset, in partition: TopicPartition) {
-    self.tables.withLock { $0.removalCounts[partition, default: 0] += 1 }
-    self.noteRemovedTombstones(below: end, in: partition)
-  }
-
+  func countRemoval(in partition: TopicPartition) { self.tables.withLock { $0.removalCounts[partition, default: 0] += 1 } }
   func removalCount(of partition: TopicPartition) -> Int64 { self.tables.withLock { $0.removalCounts[partition] ?? 0 } }
 
   func setRecoveryPoint(_ offset: Offset, of partition: TopicPartition) {

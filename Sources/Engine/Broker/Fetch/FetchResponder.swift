@@ -160,7 +160,7 @@ final class FetchResponder: Sendable {
       data.divergingEpoch = .init(epoch: divergence.epoch.rawValue, endOffset: divergence.endOffset.rawValue)
     }
     if let range = read.readRange { (data.readOffset, data.readEndOffset) = (range.lowerBound.rawValue, range.upperBound.rawValue) }
-    data.mustSync = read.mustSync
+    (data.mustSync, data.isCompacted) = (read.mustSync, read.isCompacted)
     if let marks = read.compaction {
       data.compactions = [.init(removedTombstonesEnd: marks.removedTombstonesEnd.rawValue, removalCount: marks.removalCount)]
     }

@@ -253,10 +253,12 @@ struct CompactionRound: ~Copyable {
     let segment = try self.writer!.finish(self.transactions.takeKept())
     self.writer = nil
     // Written down before the segment takes its place.
+    var replacement: SegmentReplacement = self.plan.replacement(segment, of: group.lowerBound, count: group.count)
     if let end: Offset = self.removedTombstonesEnd.take(), self.plan.isCurrent {
-      self.plan.store.checkpoints.noteRemoval(below: end, in: self.plan.topicPartition)
+      self.plan.store.checkpoints.noteRemovedTombstones(below: end, in: self.plan.topicPartition)
+      replacement.removesTombstones = true
     }
-    return self.plan.replacement(segment, of: group.lowerBound, count: group.count)
+    return replacement
   }
 
   private func corrupt(_ refusal: BatchRefusal) -> StorageError {

@@ -24,6 +24,7 @@ public struct SegmentReplacement: Sendable {
   let topicPartition: TopicPartition
   /// Kafka cannot start beside a marker. In its protocol, the new log under its swap name is the marker.
   let usesSwapFiles: Bool
+  var removesTombstones: Bool = false
 
   var swapFiles: SwapFiles { SwapFiles(directory: self.directory, disk: self.store.disk, gate: self.gate) }
 
@@ -128,6 +129,7 @@ extension PartitionLog {
   /// Puts a committed replacement in its place. Returns the removal of the files that are left over, marked already; nil if the log was
   /// truncated or shortened meanwhile, so that it is to be abandoned.
   public mutating func completeReplacement(_ replacement: SegmentReplacement) throws(StorageError) -> SegmentRemoval? {
+    if replacement.removesTombstones { self.store.checkpoints.countRemoval(in: self.topicPartition) }
     guard case .online = self.state, let place = self.place(of: replacement) else { return nil }
     let new = replacement.segment
     let old = self.segments.all[place]

@@ -18,6 +18,8 @@ final class LogRewriter: Sendable {
     var partitions: @Sendable () -> [Partition] = { [] }
     var isStopped = false
     var settings: RewritingSettings
+    /// This broker compacts topics by a default of its own, which their leaders may lack.
+    var hasOwnCompactDefault: Bool = false
     var schedule = RewriteSchedule()
     /// Those that are at work or will look for some.
     var workers: Set<Int> = []
@@ -72,7 +74,9 @@ final class LogRewriter: Sendable {
 
   /// Takes over what was changed while the broker runs.
   func configure(_ layers: BrokerConfigLayers) {
+    let policy: (value: String, source: ConfigSource)? = layers.settings(of: Keys.topic.cleanupPolicy.brokerName).first
     let isNews = self.state.withLock { state in
+      state.hasOwnCompactDefault = policy?.source != .dynamicDefaultBroker && policy?.value.lowercased().contains("compact") == true
       guard let settings = try? RewritingSettings(layers), settings != state.settings else { return false }
       state.settings = settings
       // Not before the start.
@@ -149,7 +153,9 @@ final class LogRewriter: Sendable {
     guard let time = partitions.first?.surroundings.lease.deletionTime(self.environment) else { return nil }
     let now: Timestamp = time.earliest
     var best: (partition: Partition, candidate: CompactionCandidate, config: CompactionConfig)?
+    let needsLeader: Bool = self.state.withLock { $0.hasOwnCompactDefault }
     for partition in partitions {
+      if needsLeader, partition.state.withLock({ $0.replica.follower?.isLeaderCompacting == false }) { continue }
       do throws(StorageError) {
         guard let (candidate, config) = try Self.compactionCandidate(of: partition, now: now) else { continue }
         if best.map({ candidate.goesBefore($0.candidate) }) ?? true { best = (partition, candidate, config) }

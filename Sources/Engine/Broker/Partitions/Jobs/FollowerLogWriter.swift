@@ -54,7 +54,7 @@ struct FollowerLogWriter: Sendable {
     var answer = FetchAnswer(
       position: position, error: data.errorCode, highWatermark: Offset(data.highWatermark), logStartOffset: Offset(data.logStartOffset))
     if data.readOffset >= 0 { answer.readEndOffset = Offset(data.readEndOffset) }
-    answer.mustSync = data.mustSync
+    (answer.mustSync, answer.isCompacted) = (data.mustSync, data.isCompacted)
     if let marks = data.compactions.first {
       answer.compaction = .init(removedTombstonesEnd: Offset(marks.removedTombstonesEnd), removalCount: marks.removalCount)
     }

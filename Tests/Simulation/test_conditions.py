@@ -89,14 +89,19 @@ REGRESSIONS = [
     (9334546, "--nodes 3 --seconds 30 --roles separate --faults all --load mixed --conditions changes,floating-addresses,tiered-storage"),
     # `ChangeCheck` judged by an outdated ELR: all nodes lost power before it saw the image in which the ISR grew.
     (9334978, "--nodes 5 --seconds 36 --faults all --load mixed --conditions changes,log-dirs,racks,retention,share-groups,tiered-storage"),
+    # With round trips of 199 ms, brokers needed more than a session to reach a new controller, which fenced them.
+    (9400158, "--nodes 3 --seconds 26 --roles separate --faults all --load varied --conditions slow-network"),
+    # `RemoteLogCheck` did not know that the admin had deleted a topic with a backup.
+    (9335753, "--seconds 30 --faults all --load mixed --conditions changes,floating-addresses,log-dirs,mistakes,racks,tiered-storage"),
+    (9336091, "--nodes 3 --seconds 75 --roles separate --faults all --load varied --conditions changes,log-dirs,racks,tiered-storage"),
+    # A mirror did not store its log start offset, so deleted records returned after a promotion and a crash.
+    (9501304, "--nodes 1 --seconds 26 --faults all --load varied --conditions mirror"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = [
     # A broker died before it had created a new partition's log, and restarted without one of its volumes. It cannot tell that the log
     # never existed, so it waits for `apus storage give-up` after the volume is back.
     (9330465, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,share-groups"),
-    # With round trips of 199 ms, brokers need more than a session to reach a new controller. It fences them, and they must rejoin the ISRs.
-    (9400158, "--nodes 3 --seconds 26 --roles separate --faults all --load varied --conditions slow-network"),
 ]
 
 

@@ -95,7 +95,7 @@ final class SimCluster: Sendable {
         extraTimeout: plan.delays.extraTimeout, seed: seed &* 31 &+ UInt64(number), board: board)
     }
     self.admin = SimAdmin(
-      client("admin", 0), plan.clientTopics, beginsStatic: plan.isRaised, self.metadataCheck)
+      client("admin", 0), plan.clientTopics, beginsStatic: plan.isRaised, self.metadataCheck, remoteCheck)
     self.producers = plan.producers.enumerated().map { index, producer in
       SimProducer(producer, client("producer-\(producer.number)", index + 1), ledger, seed: seed &* 17 &+ UInt64(index))
     }

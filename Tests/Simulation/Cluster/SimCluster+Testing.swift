@@ -36,7 +36,7 @@ extension SimCluster {
   func startWithOnePartition() throws -> (name: TopicPartition, leader: NodeID) {
     let topic = SimulationPlan.Topic(
       name: "t", partitionCount: 1, replicationFactor: 3, minInSyncReplicas: 1, flushPolicy: "fsync", segmentBytes: 8_192)
-    let admin = SimAdmin(self.admin.client, [topic], beginsStatic: false, self.metadataCheck)
+    let admin = SimAdmin(self.admin.client, [topic], beginsStatic: false, self.metadataCheck, self.remoteCheck)
     for node in self.nodes { node.begin() }
     admin.start()
     try self.advance { admin.isReady && self.isWhole }

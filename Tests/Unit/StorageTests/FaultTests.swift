@@ -17,9 +17,10 @@ struct FaultyLog {
   var log: PartitionLog
   var report = RecoveryReport(topicPartition: TopicPartition("t", PartitionID(0)), wasClean: true, recoveryPoint: .zero)
 
-  static func directory(_ disk: FaultyDisk) throws -> LogDirectory {
+  static func directory(_ disk: FaultyDisk, mutant: EngineMutant? = nil) throws -> LogDirectory {
     var generator = SeededGenerator(seed: 1)
-    return try LogDirectory.open(disk: disk, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", generator: &generator)
+    return try LogDirectory.open(
+      disk: disk, path: "/data", nodeID: NodeID(1), clusterID: nil, newClusterID: "c", generator: &generator, mutant: mutant)
   }
 
   init(_ config: LogConfig = LogConfig(), seed: UInt64 = 1) throws {

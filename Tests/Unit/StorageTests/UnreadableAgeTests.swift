@@ -29,8 +29,8 @@ import VirtualWorld
     return try faulty.log.beginRetention(highWatermark: Offset(50), now: Timestamp(now)) != nil
   }
 
-  private func restart(_ faulty: inout FaultyLog, at now: Int64, _ config: LogConfig = Self.config) throws {
-    faulty.store = try FaultyLog.directory(faulty.disk)
+  private func restart(_ faulty: inout FaultyLog, at now: Int64, _ config: LogConfig = Self.config, mutant: EngineMutant? = nil) throws {
+    faulty.store = try FaultyLog.directory(faulty.disk, mutant: mutant)
     (faulty.log, faulty.report) = try PartitionLog.open(
       in: faulty.store, topicPartition: faulty.partition, config: config, now: Timestamp(now))
   }
@@ -67,6 +67,18 @@ import VirtualWorld
       try faulty.closeCleanly()
     }
   }
+
+  #if APUS_MUTANTS
+    @Test(arguments: [EngineMutant?.none, .forgetsUnreadableTimes]) func aRebuildThatForgetsTimesIsFound(mutant: EngineMutant?) throws {
+      var (faulty, position) = try self.closedSegment(newest: 20)
+      try faulty.closeCleanly()
+      faulty.disk.corrupt(faulty.path(FaultyLog.segment), at: position + 16)
+      try faulty.disk.removeFile(faulty.path(FaultyLog.index))
+      try self.restart(&faulty, at: 5_000, mutant: mutant)
+      self.lookUpOffset(&faulty)
+      #expect(try self.deletes(&faulty, at: 59_000) == (mutant != nil))
+    }
+  #endif
 
   /// Nothing tells the batch's timestamp any more. It can be an hour ahead of the last write.
   @Test func aLostTimeIndexAndACorruptLastHeader() throws {

@@ -161,6 +161,8 @@ extension SimAdmin {
         for topic in response.results { self.expect(topic.errorCode, "adding partitions to \(name)", .partitionsAdded) }
       }
     default:
+      // It has a backup if it inherits compaction.
+      self.remote?.allowDeletion(of: name)
       self.ask(DeleteTopicsRequest(topics: [.init(name: name)], topicNames: [name], timeoutMs: 2_000)) { response in
         for topic in response.responses { self.expect(topic.errorCode, "the deletion of \(name)", .topicDeleted) }
       }

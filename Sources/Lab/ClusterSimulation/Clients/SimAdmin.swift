@@ -12,6 +12,7 @@ final class SimAdmin: Sendable {
   let topics: [SimulationPlan.Topic]
   let beginsStatic: Bool
   let metadata: MetadataCheck
+  let remote: RemoteLogCheck?
   /// Topics that are not there yet.
   private let missing: Mutex<[String]>
   /// Topics that no client uses.
@@ -22,10 +23,11 @@ final class SimAdmin: Sendable {
   }
 
   /// - Parameter beginsStatic: voters cannot be changed before `kraft.version` is raised.
-  init(_ client: SimClient, _ topics: [SimulationPlan.Topic], beginsStatic: Bool, _ metadata: MetadataCheck) {
+  init(_ client: SimClient, _ topics: [SimulationPlan.Topic], beginsStatic: Bool, _ metadata: MetadataCheck, _ remote: RemoteLogCheck?) {
     self.client = client
     self.beginsStatic = beginsStatic
     self.metadata = metadata
+    self.remote = remote
     self.topics = topics
     self.missing = Mutex(topics.map(\.name))
   }

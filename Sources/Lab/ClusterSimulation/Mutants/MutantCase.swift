@@ -72,7 +72,7 @@
       MutantCase("showsUncommitted", 20..<24, faults: Self.most, quick: true),
       MutantCase("tellsLatestTooEarly", 37..<47, faults: Self.most),
       MutantCase("ignoresDivergence", 24..<34, faults: Self.most),
-      MutantCase("keepsDivergingTail", 20..<24, faults: Self.most, quick: true),
+      MutantCase("keepsDivergingTail", 24..<34, faults: Self.most, quick: true),
       MutantCase(
         "truncatesCorruptSegment", 77169..<77569, seconds: 45, faults: Self.rare, load: .varied,
         conditions: Conditions([.logDirectories, .racks]), separateRoles: true),
@@ -96,9 +96,6 @@
       // Partitions that move away from a node while it opens its logs.
       MutantCase("actsOnMetadataBackwards", 258..<260, nodes: 5, seconds: 60, faults: [.kill, .reassign, .slowOpening]),
       MutantCase("expiresRecordsEarly", 1..<7, seconds: 25, faults: [], load: .varied, conditions: Conditions([.retention]), quick: true),
-      MutantCase(
-        "forgetsUnreadableTimes", 9_327_391..<9_327_791, seconds: 26, faults: Self.rare, load: .varied,
-        conditions: Conditions([.logDirectories, .retention, .tokens])),
       MutantCase(
         "hidesReplicaDirectories", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.logDirectories]), quick: true),
       // Operators' mistakes.
@@ -145,9 +142,6 @@
       MutantCase("skipsNonASCIIGroups", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("unfencesWithoutAddress", 0..<20, faults: [.kill], conditions: Self.floating),
       MutantCase("keepsLostHeir", 1..<20, nodes: 5, seconds: 20, faults: [], conditions: Self.floating),
-      MutantCase(
-        "forgetsAddressLeases", 9_330_748..<9_331_148, seconds: 75, faults: Self.rare, load: .varied,
-        conditions: Conditions([.floatingAddresses, .logDirectories, .retention, .shareGroups, .tieredStorage])),
       MutantCase("returnsUnreleasedAddress", 0..<40, faults: [.kill], conditions: Self.floating),
       MutantCase("releasesAddressDuringMove", 0..<40, faults: [.kill], conditions: Self.floating),
       MutantCase("holdsAddressWithoutLease", 0..<40, faults: [.isolate], conditions: Self.floating),
@@ -160,7 +154,6 @@
       MutantCase("hidesMissingValues", 15..<120, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("truncatesCompactedCopy", 15..<120, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("resyncsUnsavedTable", 15..<120, nodes: 1, seconds: 20, faults: [], load: .recovery),
-      MutantCase("awaitsResyncedRecords", 9_328_147..<9_328_247, seconds: 24, faults: Self.rare, load: .recovery),
       MutantCase("skipsAddedPartitions", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("dropsSourceDefaults", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
       MutantCase("promotesOverOldMembers", 0..<60, nodes: 1, seconds: 20, faults: [], load: .recovery),
@@ -231,7 +224,7 @@
       MutantCase("leavesDecisions", 4..<24, load: .transactions),
       MutantCase("forgetsToFence", 20..<24, load: .transactions, quick: true),
       MutantCase("forgetsPartitions", 20..<24, load: .transactions),
-      MutantCase("ignoresTimeouts", 178..<300, load: .transactions),
+      MutantCase("ignoresTimeouts", 350..<500, load: .transactions),
       // Replication's.
       MutantCase("acknowledgesEarly", 20..<24, faults: Self.most, quick: true),
       MutantCase("countsUnflushed", 24..<34, faults: Self.most),

@@ -61,8 +61,11 @@
     /// Found by `RecentWritesTests`. The batches of simulated clusters are small, so each write after a truncation renews the cache.
     private static let recentWrites: SimulationMutant = Self(EngineMutant.keepsTruncatedTail.rawValue)
 
+    /// Found by `UnreadableAgeTests`. One cluster seed in thousands corrupts the newest batch of a segment whose index is then rebuilt.
+    private static let unreadableTimes: SimulationMutant = Self(EngineMutant.forgetsUnreadableTimes.rawValue)
+
     private static let foundElsewhere: [SimulationMutant] =
-      [Self.revocation, Self.links, Self.recentWrites] + Self.offsets + Self.fetchSessions + Self.checkpoints
+      [Self.revocation, Self.links, Self.recentWrites, Self.unreadableTimes] + Self.offsets + Self.fetchSessions + Self.checkpoints
 
     /// Those that only runs of clusters can find. The others have simulations of their own.
     public static let onlyInClusters: [SimulationMutant] =

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from beds import CHAOS, Bed, in_containers
+from beds import BINARY, CHAOS, Bed, in_containers
 from Harness.lab import unavailable
 
 pytestmark = pytest.mark.timeout(900)
@@ -125,12 +125,15 @@ def test_clock(bed):
     bed.apus("produce", "stamped", input="first\n")
     (partition,) = json.loads(bed.apus("cluster", "leaders", "--topic", "stamped", "--json"))
     leader = f"apus-{partition['leader']}"
-    for by, seconds in [("-1h", -3600), ("90s", 90)]:
+    # A broker whose clock is behind takes its timestamps from the other nodes.
+    for by, seconds, skew, stamped in [("-1h", -3600, "60 min behind", 0), ("90s", 90, "90.0 s ahead", 90)]:
         bed.chaos("clock", leader, "--by", by)
         assert bed.told()[leader] == f"running: clock {abs(seconds)} s {'behind' if seconds < 0 else 'ahead'}"
+        status = bed.run(BINARY, "cluster", "status").stdout
+        assert f"the clock of broker {partition['leader']} is {skew}" in status, status
         bed.apus("produce", "stamped", input="now\n")
         stamp = bed.apus("consume", "stamped", "--offset", -1, "--count", 1, "--format", "%T\\n")
-        assert int(stamp) / 1000 - time.time() == pytest.approx(seconds, abs=30)
+        assert int(stamp) / 1000 - time.time() == pytest.approx(stamped, abs=30)
         bed.chaos("heal", leader)
 
 

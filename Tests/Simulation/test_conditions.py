@@ -102,6 +102,18 @@ UNFIXED = [
     # A broker died before it had created a new partition's log, and restarted without one of its volumes. It cannot tell that the log
     # never existed, so it waits for `apus storage give-up` after the volume is back.
     (9330465, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,share-groups"),
+    # The broker of an offline partition's only replica is unregistered during a move, and leaves the assignment. Its log becomes a stray,
+    # and an unclean election chooses the empty target.
+    (9336601, "--nodes 3 --seconds 45 --roles separate --faults all --load mixed --conditions changes,floating-addresses,mistakes"),
+    # Two members of an ISR are fenced together during a rolling restart at new addresses, and writes pause for more than 2 s.
+    (9336353, "--nodes 5 --seconds 30 --faults all --load mixed --conditions changes,new-addresses,racks,silent-host,tokens"),
+    # A manifest stays in the bucket. The cause is not known.
+    (
+        9336727,
+        "--seconds 75 --roles separate --faults all --load mixed --conditions changes,floating-addresses,share-groups,tiered-storage",
+    ),
+    # A partition without records stays offline although its replicas run.
+    (9336922, "--nodes 3 --seconds 26 --faults all --load mixed --conditions log-dirs,security,tiered-storage"),
 ]
 
 

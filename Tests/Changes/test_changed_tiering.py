@@ -35,7 +35,12 @@ def local_start(cluster, number):
     return int(cluster.segments(number)[0].stem)
 
 
-def wait_until_the_objects_are_deleted(cluster):
+def turn_off_beside_a_late_follower(cluster):
+    write_singly(cluster, FIRST)
+    alter(cluster, {"local.retention.bytes": 35_000})
+    cluster.wait_for(lambda: {local_start(cluster, number) for number in (1, 2, 3)} == {6}, "local retention")
+    cluster.delay_metadata(2)
+    alter(cluster, OFF)
     cluster.wait_for(lambda: not any(cluster.store.rglob("*.log*")), "the objects are deleted")
     cluster.expect_records(FIRST[6:])
 
@@ -50,24 +55,14 @@ def expect_on_the_follower(cluster, records):
 
 
 def test_tiering_is_turned_off(cluster):
-    write_singly(cluster, FIRST)
-    alter(cluster, {"local.retention.bytes": 35_000})
-    cluster.wait_for(lambda: {local_start(cluster, number) for number in (1, 2, 3)} == {6}, "local retention")
-    cluster.delay_metadata(2)
-    alter(cluster, OFF)
-    wait_until_the_objects_are_deleted(cluster)
+    turn_off_beside_a_late_follower(cluster)
     write_singly(cluster, SECOND)
     happens_within(2, lambda: local_start(cluster, 2) > 6)
     expect_on_the_follower(cluster, FIRST[6:] + SECOND)
 
 
 def test_tiering_is_turned_off_and_on_again(cluster):
-    write_singly(cluster, FIRST)
-    alter(cluster, {"local.retention.bytes": 35_000})
-    cluster.wait_for(lambda: {local_start(cluster, number) for number in (1, 2, 3)} == {6}, "local retention")
-    cluster.delay_metadata(2)
-    alter(cluster, OFF)
-    wait_until_the_objects_are_deleted(cluster)
+    turn_off_beside_a_late_follower(cluster)
     # The leader now keeps its records on disk, because it cannot upload them.
     cluster.configure("remote.log.manager.copy.max.bytes.per.second=1")
     alter(cluster, {"remote.storage.enable": "true", "remote.log.delete.on.disable": "false", "local.retention.bytes": 35_000})

@@ -184,7 +184,8 @@ def test_a_write_on_a_closed_connection_is_repeated_but_never_a_conflict(check, 
 
 @pytest.mark.parametrize("failing", [1, 2, 4, 7, 9])
 def test_a_passing_error_is_retried(check, proxy, failing):
-    proxy.intercept = lambda _: Response.error(503, "ServiceUnavailable") if proxy.counts.total() == failing else None
+    # Twice, because MinIO closes its connection after a conflict, and the next response can be lost with it.
+    proxy.intercept = lambda _: Response.error(503, "ServiceUnavailable") if proxy.counts.total() in (failing, failing + 1) else None
     assert check() == "" and "503" in check.warnings
 
 

@@ -5,6 +5,7 @@ import shutil
 import struct
 import threading
 import time
+from collections import Counter
 from pathlib import Path
 
 import single_requests as requests
@@ -16,6 +17,7 @@ from zones import Zones
 OLD = [f"old-{number}:value" for number in range(100)]
 NEW = [f"new-{number}:value" for number in range(5)]
 HOUR_MS = 3_600_000
+BROKER_HEARTBEAT = 63
 # With these topic configs, `close_segment` works and the cleaner compacts every closed segment.
 SMALL_SEGMENTS = {"segment.bytes": 4_096, "min.cleanable.dirty.ratio": 0}
 
@@ -47,10 +49,10 @@ def happens_within(seconds, condition):
 
 
 class MetadataRelay(FrameRelay):
-    """In front of the controller. It holds back the metadata log from the `late` brokers, and passes their other responses."""
+    """In front of the controller. It holds back the metadata log from the `late` brokers, and heartbeat responses from the `held` ones."""
 
     def __init__(self, controller):
-        self.late, self.changed = set(), threading.Condition()
+        self.late, self.held, self.heartbeats, self.changed = set(), set(), Counter(), threading.Condition()
         super().__init__(controller, -1, bytes)
 
     def respond(self, request, response):
@@ -58,7 +60,15 @@ class MetadataRelay(FrameRelay):
         client_id = request[14:14 + length].decode()
         with self.changed:
             self.changed.wait_for(lambda: client_id not in {f"node-{number}" for number in self.late})
+            if int.from_bytes(request[4:6]) == BROKER_HEARTBEAT:
+                self.changed.wait_for(lambda: client_id not in {f"broker-{number}" for number in self.held})
+                self.heartbeats[client_id] += 1
         return response
+
+    def set_held(self, numbers):
+        with self.changed:
+            self.held = set(numbers)
+            self.changed.notify_all()
 
     def set_late(self, numbers):
         with self.changed:
@@ -84,6 +94,7 @@ class ChangingCluster(Zones):
     def end(self):
         super().end()
         self.relay.set_late([])
+        self.relay.set_held([])
         self.relay.server_close()
 
     def logs(self, lines=60):
@@ -121,6 +132,12 @@ class ChangingCluster(Zones):
 
     def wait_for_isr(self, *numbers):
         self.wait_for_all(lambda node: (found := requests.describe(node)) and set(found.isr_nodes) == set(numbers), f"the ISR {numbers}")
+
+    def wait_for_heartbeats(self):
+        """Until each broker has processed the response to a heartbeat that it sent after this call."""
+        counts = self.relay.heartbeats
+        goals = {f"broker-{number}": counts[f"broker-{number}"] + 3 for number in self.nodes}
+        self.wait_for(lambda: all(counts[client_id] >= goal for client_id, goal in goals.items()), "a heartbeat of each broker")
 
     def elected_leader(self):
         """The leader after the controller had time for an election, or None."""
@@ -225,6 +242,13 @@ class ChangingCluster(Zones):
 
     def delay_metadata(self, number):
         self.relay.set_late([number])
+
+    def hold_heartbeats(self, number):
+        """The controller receives them, but the broker gets no response."""
+        self.relay.set_held([number])
+
+    def release_heartbeats(self):
+        self.relay.set_held([])
 
     def deliver_metadata(self):
         self.relay.set_late([])

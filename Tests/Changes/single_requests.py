@@ -70,13 +70,13 @@ def delete_records(node, before, timeout_ms=TIMEOUT_MS):
     return error(call(node, request).topics[0].partitions[0].error_code)
 
 
-def produce(node, records, timeout_ms=TIMEOUT_MS, transaction=None):
+def produce(node, records, timeout_ms=TIMEOUT_MS, transaction=None, timestamp=None):
     """One batch with acks=all. Each record is "KEY:VALUE", or only "KEY" for a tombstone."""
     producer_id, epoch, sequence = (transaction.producer_id, transaction.epoch, transaction.sequence) if transaction else (-1, -1, -1)
     builder = DefaultRecordBatchBuilder(2, 0, bool(transaction), producer_id, epoch, sequence, 1 << 20)
     for offset, record in enumerate(records):
         key, _, value = record.encode().partition(b":")
-        builder.append(offset, None, key, value or None, [])
+        builder.append(offset, timestamp, key, value or None, [])
     request = producer.ProduceRequest[3](
         transactional_id=transaction and transaction.name, acks=-1, timeout_ms=timeout_ms,
         topic_data=[(TOPIC, [(0, bytes(builder.build()))])])

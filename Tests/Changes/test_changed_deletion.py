@@ -7,7 +7,7 @@ import pytest
 import single_requests as requests
 from changing_cluster import HOUR_MS, OLD, SMALL_SEGMENTS, happens_within
 from Harness.slow_sync import SlowDisk
-from single_requests import TOPIC
+from single_requests import GROUP, TOPIC
 
 # Compaction would keep only the last.
 VERSIONS = [f"key:{number}" for number in range(100)]
@@ -91,6 +91,59 @@ def test_the_clock_of_a_leader_that_sets_timestamps_jumps_back(brokers):
     cluster.set_clock(cluster.nodes[LEADER], 5)
     give_time_to_delete(cluster, LEADER)
     expect_deletion_only_when_due(cluster, "retention.ms")
+
+
+@pytest.mark.parametrize(("from_arrival", "timestamp"), [("false", -1), ("true", 1_000)], ids=["no timestamp", "from arrival"])
+def test_the_clock_of_a_follower_is_behind_when_it_appends(brokers, from_arrival, timestamp):
+    cluster = brokers(3)
+    set_all_clocks(cluster, 5)
+    cluster.create_topic([1, 2, 3], {"retention.ms": 2 * HOUR_MS, "retention.from.arrival": from_arrival}, records=[])
+    cluster.wait_for_heartbeats()
+    cluster.set_clock(cluster.nodes[FOLLOWER], 0)
+    cluster.write(OLD, timestamp=timestamp)
+    cluster.set_clock(cluster.nodes[FOLLOWER], 5)
+
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.stop(LEADER)
+    assert cluster.wait_for_leader() == FOLLOWER
+    give_time_to_delete(cluster, FOLLOWER)
+    cluster.expect_records(OLD)
+
+
+def test_tombstones_are_kept_for_ever_by_a_leader_whose_clock_is_ahead(brokers):
+    cluster = brokers(3)
+    configs = {"cleanup.policy": "compact", "delete.retention.ms": 2**63 - 1, **SMALL_SEGMENTS}
+    cluster.create_topic([1, 2, 3], configs, records=["deleted:value"])
+    cluster.set_clock(cluster.nodes[LEADER], 1)
+    cluster.wait_for_heartbeats()
+    cluster.write(["deleted"])
+
+    def values():
+        cluster.close_segment()
+        return [record.value for _, record in requests.stored_records(cluster.nodes[LEADER]) if record.key == b"deleted"]
+
+    cluster.wait_for(lambda: b"value" not in values(), "the leader compacts")
+    assert not happens_within(2, lambda: values() != [None])
+
+
+def test_compaction_is_turned_off_while_a_follower_has_late_metadata_and_heartbeats(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2, 3], {"cleanup.policy": "compact", **SMALL_SEGMENTS}, records=[])
+    cluster.wait_for_heartbeats()
+    cluster.hold_heartbeats(FOLLOWER)
+    cluster.delay_metadata(FOLLOWER)
+    cluster.alter("cleanup.policy", "delete")
+    cluster.write(VERSIONS)
+    cluster.close_segment()
+    cluster.close_segment()
+    give_time_to_delete(cluster, FOLLOWER)
+    cluster.release_heartbeats()
+    cluster.deliver_metadata()
+
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.stop(LEADER)
+    assert cluster.wait_for_leader() == FOLLOWER
+    cluster.expect_records(VERSIONS)
 
 
 @pytest.mark.long
@@ -177,3 +230,17 @@ def test_the_clock_of_a_group_coordinator_jumps_ahead(brokers):
 
     cluster.set_clock(coordinator, 8 * 24)
     assert not happens_within(2, lambda: requests.committed_offset(coordinator, "readers") != 42)
+
+
+def test_the_clock_of_a_group_coordinator_is_behind_at_a_commit(brokers):
+    cluster = brokers(3, {"offsets.retention.check.interval.ms": 200})
+    set_all_clocks(cluster, 8 * 24)
+    cluster.create_topic([1, 2, 3], records=[])
+    coordinator = cluster.nodes[cluster.coordinator("readers", GROUP)]
+    cluster.wait_for_heartbeats()
+    cluster.set_clock(coordinator, 0)
+    cluster.wait_for_heartbeats()
+    cluster.wait_for(lambda: requests.commit_offset(coordinator, "readers", 42) is None, "the offset is committed")
+
+    cluster.set_clock(coordinator, 8 * 24)
+    assert not happens_within(4, lambda: requests.committed_offset(coordinator, "readers") != 42)

@@ -1,6 +1,7 @@
 """No election loses an acknowledged record, although a setting or a registration changes during the failure."""
 
 import os
+import shutil
 
 import pytest
 
@@ -9,10 +10,33 @@ from changing_cluster import NEW, OLD, happens_within
 from single_requests import TOPIC
 
 
-def create_topic_without_syncs(cluster):
+def create_topic_without_syncs(cluster, replicas=(1, 2, 3)):
     """The old records are on disk, and later ones stay in the page cache."""
-    cluster.create_topic([1, 2, 3], {"flush.policy": "os", "flush.messages": len(OLD), "min.insync.replicas": 2})
-    cluster.wait_for(lambda: not any(cluster.unsynced_segments(number) for number in (1, 2, 3)), "the old records are synced")
+    cluster.create_topic(list(replicas), {"flush.policy": "os", "flush.messages": len(OLD), "min.insync.replicas": 2})
+    cluster.wait_for(lambda: not any(cluster.unsynced_segments(number) for number in replicas), "the old records are synced")
+
+
+def leave_the_only_complete_log_beside_a_suspect(cluster):
+    """Stops all replicas. Only broker 1 has the new records and the deletion of the first 50. Broker 2 is a suspect."""
+    create_topic_without_syncs(cluster, [2, 1, 3])
+    cluster.stop(3)
+    cluster.write(NEW)
+    cluster.lose_power(2)
+    cluster.wait_for_leader()
+    cluster.pause(1)
+    cluster.restart(2)
+    cluster.kill(2)
+    cluster.resume(1)
+    cluster.wait_for(lambda: requests.delete_records(cluster.nodes[1], 50) is None, "the deletion is acknowledged")
+    cluster.stop(1)
+
+
+def expect_election_to_wait_for(cluster, last, others, records):
+    cluster.restart(*others)
+    leader = cluster.elected_leader()
+    cluster.restart(last)
+    cluster.expect_records(records)
+    assert leader is None
 
 
 @pytest.mark.long
@@ -29,6 +53,33 @@ def test_a_replica_that_missed_a_deletion_has_the_longest_log(brokers):
     cluster.restart(1, 2)
     cluster.wait_for_isr(1, 2, 3)
     assert cluster.records() == (OLD + NEW)[50:]
+
+
+@pytest.mark.long_except("stopped")
+@pytest.mark.parametrize("interruption", ["fenced", "stopped"])
+def test_a_replica_that_missed_a_deletion_is_elected_twice(brokers, interruption):
+    cluster = brokers(4, metadata_lag_max_ms=8_000 if interruption == "fenced" else 600_000)
+    create_topic_without_syncs(cluster)
+    cluster.write(NEW)
+    cluster.stop(3)
+    assert requests.delete_records(cluster.nodes[1], 50) is None
+    cluster.lose_power(2)
+    cluster.lose_power(1)
+
+    # Broker 3 is elected, but does not learn of it.
+    cluster.restart(3)
+    cluster.delay_metadata(3)
+    cluster.restart(1, 2)
+    if interruption == "fenced":
+        cluster.wait_until_fenced(3)
+        cluster.deliver_metadata()
+    else:
+        assert cluster.wait_for_leader() == 3
+        cluster.stop(3)
+        cluster.deliver_metadata()
+        cluster.restart(3)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.expect_records((OLD + NEW)[50:])
 
 
 @pytest.mark.long
@@ -194,3 +245,65 @@ def test_an_unregistered_broker_does_not_lead_from_an_old_copy_of_its_disk(broke
     cluster.apus("cluster", "elect", "--unclean", "--topic", TOPIC)
     cluster.expect_records(OLD + NEW)
     cluster.wait_healthy()
+
+
+def test_the_last_holder_is_unregistered_beside_a_suspect(brokers):
+    cluster = brokers(4)
+    leave_the_only_complete_log_beside_a_suspect(cluster)
+    cluster.apus("cluster", "unregister", 1)
+    cluster.restart(2, 3)
+    assert cluster.elected_leader() is None, f"a consumer reads {len(cluster.records())} records without an unclean election"
+
+    cluster.restart(1)
+    cluster.apus("cluster", "elect", "--unclean", "--topic", TOPIC)
+    cluster.expect_records(OLD[50:] + NEW)
+
+
+@pytest.mark.parametrize(
+    ("replicas", "target"), [([2, 1, 3], None), ([2, 1, 3], [2, 3, 4]), ([2, 3], [2, 3, 1, 4])], ids=["assigned", "removing", "adding"])
+def test_the_last_holder_is_unregistered_before_a_power_loss_is_known(brokers, replicas, target):
+    cluster = brokers(5 if target else 4)
+    create_topic_without_syncs(cluster, replicas)
+    if target:
+        cluster.stop(4)
+        cluster.reassign(*target)
+        cluster.wait_for_isr(1, 2, 3)
+    cluster.stop(3)
+    cluster.write(NEW)
+    cluster.lose_power(2)
+    cluster.stop(1)
+    cluster.apus("cluster", "unregister", 1)
+    expect_election_to_wait_for(cluster, last=1, others=[2, 3], records=OLD + NEW)
+
+
+@pytest.mark.long
+def test_the_last_holder_returns_empty_and_its_log_is_given_up(brokers):
+    cluster = brokers(4)
+    leave_the_only_complete_log_beside_a_suspect(cluster)
+    shutil.rmtree(cluster.nodes[1].data)
+    cluster.nodes[1].data.mkdir()
+    cluster.restart(1, 2, 3)
+    assert cluster.elected_leader() is None
+
+    cluster.wait_for(lambda: cluster.apus("storage", "give-up", 1, f"{TOPIC}:0", check=False).returncode == 0, "the log is given up")
+    assert not happens_within(4, cluster.leader_id), f"a consumer reads {len(cluster.records())} records without an unclean election"
+    cluster.apus("cluster", "elect", "--unclean", "--topic", TOPIC)
+    cluster.expect_records(OLD)
+
+
+def test_a_cancellation_does_not_drop_the_suspect_with_the_only_complete_log(brokers):
+    cluster = brokers(5)
+    create_topic_without_syncs(cluster, [1, 2])
+    cluster.stop(4)
+    cluster.reassign(1, 2, 3, 4)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.stop(1)
+    cluster.write(NEW)
+    cluster.kill(3)
+    cluster.lose_power(2)
+    cluster.restart(3)
+    cluster.stop(3)
+
+    code = requests.reassign(cluster.informed, None)
+    expect_election_to_wait_for(cluster, last=3, others=[1, 2], records=OLD + NEW)
+    assert code == "INVALID_REPLICA_ASSIGNMENT"

@@ -1,5 +1,7 @@
 """A follower with late metadata deletes no records by a tiering config that no longer applies."""
 
+import time
+
 import pytest
 
 from changing_cluster import happens_within
@@ -71,15 +73,23 @@ def test_tiering_is_turned_off_and_on_again(cluster):
     assert not happens_within(3, lambda: local_start(cluster, 2) > max(local_start(cluster, 1), 8))
 
 
-def test_tiering_is_turned_on_again(cluster):
+@pytest.mark.parametrize("late", ["metadata", "metadata and heartbeats"])
+def test_tiering_is_turned_on_again(cluster, late):
     alter(cluster, OFF)
     cluster.wait_for_metadata()
+    if late == "metadata and heartbeats":
+        cluster.wait_for_heartbeats()
+        cluster.hold_heartbeats(2)
     cluster.delay_metadata(2)
     cluster.pause(2)
     alter(cluster, {"remote.storage.enable": "true", "remote.log.delete.on.disable": "false", "local.retention.bytes": 10_000})
     write_singly(cluster, FIRST)
     cluster.wait_for(lambda: local_start(cluster, 1) >= 20, "local retention")
     cluster.resume(2)
+    if late == "metadata and heartbeats":
+        # The follower gets time to act on the old config.
+        time.sleep(2)
+        cluster.release_heartbeats()
     cluster.wait_for_isr(1, 2, 3)
     happens_within(1, lambda: cluster.records() != FIRST)
     expect_on_the_follower(cluster, FIRST)

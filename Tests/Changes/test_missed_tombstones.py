@@ -1,10 +1,12 @@
 """A replica that compaction has kept from seeing a tombstone or a transaction marker copies the log again."""
 
+import time
+
 import pytest
 
 import single_requests as requests
-from changing_cluster import NEW, OLD, SMALL_SEGMENTS
-from single_requests import Transaction
+from changing_cluster import NEW, OLD, SMALL_SEGMENTS, happens_within
+from single_requests import TOPIC, Transaction
 
 COMPACTED = {"cleanup.policy": "compact", "delete.retention.ms": 100, **SMALL_SEGMENTS}
 PADDING = [f"padding-{number}:" + "p" * 1_500 for number in range(40)]
@@ -26,6 +28,32 @@ def delete_and_abort(cluster, transaction):
         return not any(record.abort if batch.is_control_batch else record.key == b"deleted" for batch, record in stored)
 
     cluster.wait_for(are_removed, "the leader removes the tombstone and the abort marker")
+
+
+def set_copy_rate(cluster, bytes_per_second):
+    cluster.alter("follower.replication.throttled.replicas", "0:3")
+    cluster.apus("broker", "config", 3, "--set", f"follower.replication.throttled.rate={bytes_per_second}")
+
+
+def has_begun_to_copy(cluster):
+    try:
+        return any(each.stat().st_size for each in cluster.segments(3))
+    except FileNotFoundError:
+        return True
+
+
+def copy_from_two_leaders(cluster):
+    """Broker 3 copies the start of the log from broker 2 and the rest from broker 1. Then it leads."""
+    set_copy_rate(cluster, 1_000)
+    cluster.reassign(1, 2, 3)
+    cluster.wait_for(lambda: len(cluster.segments(3)) > 1, "the copy from broker 2 begins")
+    cluster.stop(2)
+    assert len(cluster.segments(3)) < len(PADDING) // 2
+    set_copy_rate(cluster, 100_000_000)
+    cluster.wait_for_isr(1, 3)
+    cluster.stop(1)
+    cluster.restart(1, 2)
+    assert cluster.leader_id() == 3
 
 
 @pytest.mark.parametrize("absence", ["reassigned", "restored"])
@@ -67,18 +95,92 @@ def test_the_leader_changes_during_a_copy(brokers):
         cluster.restart(number)
         cluster.wait_for_isr(1, 2)
 
-    cluster.alter("follower.replication.throttled.replicas", "0:3")
-    cluster.apus("broker", "config", 3, "--set", "follower.replication.throttled.rate=1000")
-    cluster.reassign(1, 2, 3)
-    cluster.wait_for(lambda: len(cluster.segments(3)) > 1, "the copy from broker 2 begins")
-    cluster.stop(2)
-    assert len(cluster.segments(3)) < len(PADDING) // 2
-    cluster.apus("broker", "config", 3, "--set", "follower.replication.throttled.rate=100000000")
-    cluster.wait_for_isr(1, 3)
-    cluster.stop(1)
-    cluster.restart(1, 2)
-    assert cluster.leader_id() == 3
+    copy_from_two_leaders(cluster)
     cluster.expect_records(OLD + PADDING + NEW, "--read-committed")
+
+
+def test_the_leader_changes_during_a_copy_to_one_without_the_commit_marker(brokers):
+    expiration = {"producer.id.expiration.ms": 2_000, "producer.id.expiration.check.interval.ms": 500}
+    cluster = brokers(3, {"replica.fetch.max.bytes": 4_096, **expiration})
+    cluster.create_topic([1, 2], COMPACTED)
+    transaction = Transaction(cluster)
+    transaction.write(["key:old"])
+    for each in PADDING:
+        cluster.write([each])
+    transaction.end(commit=True)
+
+    def markers():
+        return [record.offset for batch, record in requests.stored_records(cluster.nodes[1]) if batch.is_control_batch]
+
+    def compacted_end():
+        checkpoint = cluster.nodes[2].data / "cleaner-offset-checkpoint"
+        lines = checkpoint.read_text().splitlines() if checkpoint.exists() else []
+        return next((int(line.split()[-1]) for line in lines if line.startswith(f"{TOPIC} ")), 0)
+
+    (marker,) = cluster.wait_for(markers, "the commit marker")
+    cluster.close_segment()
+    cluster.close_segment()
+    cluster.wait_for(lambda: compacted_end() > marker, "broker 2 compacts past the marker")
+    cluster.apus("broker", "config", 2, "--set", "log.cleaner.enable=false")
+    cluster.wait_for_metadata()
+    cluster.write(["key:new"])
+
+    def is_removed():
+        cluster.close_segment()
+        return happens_within(0.3, lambda: not markers())
+
+    cluster.wait_for(is_removed, "the leader removes the record and its commit marker")
+    cluster.stop(1)
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+
+    copy_from_two_leaders(cluster)
+    cluster.expect_records([*OLD, *PADDING, "key:new"], "--read-committed")
+
+
+@pytest.mark.parametrize("heartbeats", ["held", "infrequent"])
+def test_a_copy_begins_while_a_compacted_segment_waits_for_its_swap(brokers, heartbeats):
+    interval = {"broker.heartbeat.interval.ms": 2_000} if heartbeats == "infrequent" else {}
+    cluster = brokers(3, {"replica.fetch.max.bytes": 4_096, **interval})
+    padding = PADDING[:20]
+
+    def values(number):
+        return [record.value for _, record in requests.stored_records(cluster.nodes[number]) if record.key == b"deleted"]
+
+    # Broker 2 gets the value and its expired tombstone in one segment, and becomes the leader.
+    cluster.apus("broker", "config", 2, "--set", "log.cleaner.enable=false")
+    cluster.create_topic([1, 2], {**COMPACTED, "segment.bytes": 60_000}, records=["deleted:value"])
+    for each in padding:
+        cluster.write([each])
+    cluster.stop(2)
+    cluster.write(["deleted"])
+    cluster.write(["filler:" + "x" * 40_000])
+    cluster.wait_for(lambda: b"value" not in values(1), "broker 1 compacts")
+    cluster.apus("broker", "config", 1, "--set", "log.cleaner.enable=false")
+    cluster.restart(2)
+    cluster.wait_for_isr(1, 2)
+    cluster.stop(1)
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    set_copy_rate(cluster, 500)
+
+    # The swap waits for the response to a heartbeat.
+    if heartbeats == "held":
+        cluster.wait_for_heartbeats()
+        cluster.hold_heartbeats(2)
+    cluster.apus("broker", "config", 2, "--set", "log.cleaner.enable=true")
+    directory = cluster.segments(2)[0].parent
+    happens_within(5, lambda: any(directory.glob("*.cleaned")))
+    time.sleep(0.1)
+    cluster.reassign(1, 2, 3)
+    happens_within(5, lambda: has_begun_to_copy(cluster))
+    cluster.release_heartbeats()
+    cluster.wait_for(lambda: b"value" not in values(2), "broker 2 swaps the segment")
+
+    set_copy_rate(cluster, 100_000_000)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.stop(1, 2)
+    cluster.expect_records(padding)
 
 
 def test_the_leader_has_lost_its_high_watermark(brokers):

@@ -100,6 +100,19 @@ struct DeadLeaderTests {
     #expect(replica.calls.contains { $0.request.kind == .fetch && $0.destination.node != NodeID(3) })
   }
 
+  @Test("An observer does not wait for a silent voter, and still takes its late response")
+  func silentVoter() throws {
+    var replica = Replica(9) { $0.isController = false }
+    replica.take(.timerFired)
+    let first = try #require(replica.calls.first)
+    replica.pass(replica.machine.requestTimeout / 2)
+    #expect(replica.calls.contains { $0.destination.node != first.destination.node })
+    let status = QuorumStatus(error: .notLeaderOrFollower, term: Term(8), leader: NodeID(2), leaderAddress: Replica.address(2))
+    replica.take(.answer(first.id, IncomingAnswer(status)))
+    replica.sync()
+    #expect(replica.machine.role == .follower)
+  }
+
   @Test("A voter that is alone leads as soon as its vote is on disk: no time passes")
   func alone() {
     for state in [HardState(), HardState(term: Term(3), leader: NodeID(1)), HardState(term: Term(3), votedFor: Replica.key(1))] {

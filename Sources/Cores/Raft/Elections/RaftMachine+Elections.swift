@@ -7,7 +7,7 @@ extension RaftMachine {
   // MARK: Unattached
 
   var unattachedDeadline: Instant {
-    min(self.unlessSaving(self.electionDeadline), self.search.call == nil ? self.search.askAt : .distantFuture)
+    min(self.unlessSaving(self.electionDeadline), self.search.askAt)
   }
 
   mutating func advanceUnattached() {
@@ -15,7 +15,7 @@ extension RaftMachine {
       if self.mayStand { return self.becomePreCandidate(self.failedRounds > 0 ? .roundLost : .noLeader) }
       self.electionDeadline = self.drawElectionDeadline()
     }
-    if self.search.call == nil, self.now >= self.search.askAt { self.askForLeader() }
+    if self.now >= self.search.askAt { self.askForLeader() }
   }
 
   /// Fetches from whoever may know: a leader says so, all others name the leader they follow.
@@ -27,6 +27,9 @@ extension RaftMachine {
       self.search.askAt = .distantFuture
       return
     }
+    // A voter that stays silent must not hold up the search: this node's broker would be fenced meanwhile. Its response still counts.
+    if self.search.call != nil { self.search.next += 1 }
+    self.search.askAt = known.count > 1 ? self.now + self.keepAliveInterval + self.networkAllowance : .distantFuture
     let destination = known[self.search.next % known.count]
     // Without a name: a replica says by a fetch what it has on disk, and not all of its log need be.
     self.search.call = self.call(destination, .search, .fetch(self.fetchRequest(by: ReplicaKey(.none), waitMax: .zero)))

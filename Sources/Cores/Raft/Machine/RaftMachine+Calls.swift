@@ -130,6 +130,7 @@ extension RaftMachine {
       self.resigning.notices[place].call = nil
       self.resigning.notices[place].askAt = retryAt
     case .search:
+      guard call.id == self.search.call else { return }
       self.search.call = nil
       self.search.next += 1
       self.search.askAt = retryAt

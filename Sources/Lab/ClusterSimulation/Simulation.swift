@@ -202,7 +202,9 @@ public struct Simulation {
           return "\(log.endOffset) of epoch \(log.batches.map(\.epoch).max() ?? .unknown)"
         }
         return "\(topic)-\(index) (leader \(partition.leader) in epoch \(partition.leaderEpoch), ISR "
-          + "\(partition.inSyncReplicas), replicas \(partition.assignedReplicas), log end offsets \(ends))"
+          + "\(partition.inSyncReplicas), ELR \(partition.eligibleLeaderReplicas), unconfirmed \(partition.unconfirmedReplicas), suspect "
+          + "\(partition.suspectReplicas), last known \(partition.lastKnownEligibleLeaderReplicas), replicas "
+          + "\(partition.assignedReplicas) in \(partition.directories), log end offsets \(ends))"
       }
     }
   }

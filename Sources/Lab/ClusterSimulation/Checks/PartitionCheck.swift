@@ -40,7 +40,9 @@ enum PartitionCheck {
     image.topicsByName.flatMap { topic in
       topic.partitions.enumerated().compactMap { index, partition -> TopicPartition? in
         func hasLostDisk(_ node: NodeID) -> Bool {
-          !partition.directory(of: node).isReservedDirectory && isGone(node, partition.directory(of: node))
+          let directory: KafkaUUID = partition.directory(of: node)
+          if directory == .lostDirectory { return topic.name == ChangeCheck.partition.topic }
+          return !directory.isReservedDirectory && isGone(node, directory)
         }
         let complete: [NodeID] = partition.inSyncReplicas + partition.eligibleLeaderReplicas
         let former: [NodeID] = partition.lastKnownEligibleLeaderReplicas + partition.suspectReplicas

@@ -118,7 +118,8 @@ extension SimAdmin {
     let orphans = PartitionCheck.orphans(in: image, isGone: isGone).filter { orphan in
       let configs = [ConfigResource.topic(orphan.topic), .defaultBroker].map { image.configs(of: $0) }
       let minISR = configs.compactMap { $0[Keys.topic.minInSyncReplicas.name] }.first
-      let isExpected = isAnyExpected || minISR == "1" || configs[0][Keys.topic.flushPolicy.name] == "os"
+      let hasLostLog: Bool = orphan == ChangeCheck.partition && self.client.board.coverage[.logLost] > 0
+      let isExpected = isAnyExpected || hasLostLog || minISR == "1" || configs[0][Keys.topic.flushPolicy.name] == "os"
       return isExpected && configs[0][Keys.topic.uncleanLeaderElectionEnable.name] != "true"
     }
     if orphans.isEmpty { return }
@@ -163,11 +164,23 @@ extension SimAdmin {
     default:
       // It has a backup if it inherits compaction.
       self.remote?.allowDeletion(of: name)
-      self.ask(DeleteTopicsRequest(topics: [.init(name: name)], topicNames: [name], timeoutMs: 2_000)) { response in
-        for topic in response.responses { self.expect(topic.errorCode, "the deletion of \(name)", .topicDeleted) }
-      }
+      self.deleteTopic(name)
     }
     board.record(.note("\(["creates", "lets grow", "deletes"][Int(what)]) \(name)"), self.client.subject)
+  }
+
+  /// Repeats the deletions that a fault has interrupted.
+  func finishDeletions() {
+    let kept: [String] = self.side.withLock { $0.names }
+    for topic in self.metadata.newest?.topicsByName ?? [] where topic.name.hasPrefix("side-") && !kept.contains(topic.name) {
+      self.deleteTopic(topic.name)
+    }
+  }
+
+  private func deleteTopic(_ name: String) {
+    self.ask(DeleteTopicsRequest(topics: [.init(name: name)], topicNames: [name], timeoutMs: 2_000)) { response in
+      for topic in response.responses { self.expect(topic.errorCode, "the deletion of \(name)", .topicDeleted) }
+    }
   }
 
   private func ask<Request: ApiRequest>(_ request: Request, _ body: @escaping @Sendable (Request.Response) -> Void) {

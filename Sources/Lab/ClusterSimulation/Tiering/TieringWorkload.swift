@@ -86,6 +86,7 @@ struct TieringWorkload {
     for partition in self.cluster.transactions.partitions { self.check.history.auditAborts(in: partition) }
     let lastArrival: Duration = self.cluster.plan.calm + self.cluster.plan.trouble + .milliseconds(StoreFaults.delayMax)
     self.simulation.advance(by: max(.zero, lastArrival - (self.cluster.world.now - .origin)))
+    self.cluster.admin.finishDeletions()
     _ = self.settle { (self.scratch.names + self.check.orphans).map { "\($0) was not deleted" } }
   }
 

@@ -75,7 +75,8 @@ final class ReplicaStateApis: Sendable {
     for directory in request.directories {
       for topic in directory.topics {
         for partition in topic.partitions {
-          assignments.append(.init(TopicIDPartition(topic.topicId, PartitionID(partition.partitionIndex)), directory.id))
+          let id: TopicIDPartition = TopicIDPartition(topic.topicId, PartitionID(partition.partitionIndex))
+          assignments.append(.init(id, directory.id, movedFrom: partition.movedFrom == .zero ? nil : partition.movedFrom))
         }
       }
     }

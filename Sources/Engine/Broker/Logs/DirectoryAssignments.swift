@@ -12,6 +12,8 @@ final class DirectoryAssignments: Sendable {
   private struct State: Sendable {
     /// What is to be told.
     var wanted: [TopicIDPartition: KafkaUUID] = [:]
+    /// Moves of whole logs that the controller has not confirmed.
+    var moves: [TopicIDPartition: (from: KafkaUUID, to: KafkaUUID)] = [:]
     var generations: [DirectoryGeneration] = []
     /// Called when nothing is left to send.
     var waiters: [@Sendable () -> Void] = []
@@ -44,6 +46,9 @@ final class DirectoryAssignments: Sendable {
     // Behind what else comes in this turn, so that it goes out together.
     if mustBegin { _ = self.environment.schedule(after: .milliseconds(10)) { self.begin() } }
   }
+
+  /// If `from` fails before the controller knows of the move, it would otherwise take the replica for an empty one.
+  func noteMove(of partition: TopicIDPartition, from: KafkaUUID, to: KafkaUUID) { self.state.withLock { $0.moves[partition] = (from, to) } }
 
   /// Calls `done` once the controller has these generations and all earlier assignments.
   func report(_ generations: [DirectoryGeneration], done: (@Sendable () -> Void)? = nil) {
@@ -85,8 +90,9 @@ final class DirectoryAssignments: Sendable {
       if request.directories[index].topics.last?.topicId != partition.topicID {
         request.directories[index].topics.append(.init(topicId: partition.topicID))
       }
+      let move: (from: KafkaUUID, to: KafkaUUID)? = self.state.withLock { $0.moves[partition] }
       request.directories[index].topics[request.directories[index].topics.count - 1].partitions.append(
-        .init(partitionIndex: partition.partition.rawValue))
+        .init(partitionIndex: partition.partition.rawValue, movedFrom: move.flatMap { $0.to == directory ? $0.from : nil } ?? .zero))
     }
     RepeatedCall(
       request, timeout: Self.timeout, channel: self.channel, environment: self.environment,
@@ -94,7 +100,11 @@ final class DirectoryAssignments: Sendable {
     ) { result in
       switch result {
       // A Kafka controller at an old metadata version tracks no directories.
-      case .success(let response) where response.errorCode == .none || response.errorCode == .unsupportedVersion: return self.send()
+      case .success(let response) where response.errorCode == .none || response.errorCode == .unsupportedVersion:
+        self.state.withLock { state in
+          for (partition, directory) in chosen where state.moves[partition]?.to == directory { state.moves[partition] = nil }
+        }
+        return self.send()
       case .failure(let error) where error.code == .unsupportedVersion: return self.send()
       case .success, .failure: break
       }

@@ -9,7 +9,7 @@ import Storage
 final class PartitionFactory: Sendable {
   private let node: NodeContext
   private let directories: ServedDirectories
-  private let directoryAssignments: DirectoryAssignments
+  let directoryAssignments: DirectoryAssignments
   private let strays: StrayLogs
   private let topicSettings: TopicSettings
   private let replicator: Replicator

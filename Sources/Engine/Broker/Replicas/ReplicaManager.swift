@@ -507,6 +507,7 @@ final class ReplicaManager: Sendable {
         throw error
       }
       self.directories.settle(name, in: target)
+      self.factory.directoryAssignments.noteMove(of: partition.key, from: partition.surroundings.directory.id, to: target.id)
       self.remover.remove(removal)
     } catch {
       result = .failure(error)

@@ -6,7 +6,11 @@ public struct AssignReplicasToDirectories: ControllerRequest {
   public struct Assignment: Sendable, Hashable {
     public var partition: TopicIDPartition
     public var directory: KafkaUUID
-    public init(_ partition: TopicIDPartition, _ directory: KafkaUUID) { (self.partition, self.directory) = (partition, directory) }
+    /// The directory from which the whole log was moved. It may have failed since.
+    public var movedFrom: KafkaUUID?
+    public init(_ partition: TopicIDPartition, _ directory: KafkaUUID, movedFrom: KafkaUUID? = nil) {
+      (self.partition, self.directory, self.movedFrom) = (partition, directory, movedFrom)
+    }
   }
   public struct PartitionResult: Sendable, Hashable {
     public var partition: TopicIDPartition
@@ -72,7 +76,7 @@ public struct AssignReplicasToDirectories: ControllerRequest {
     // Where it was is no more, and it is in no ISR whose leader vouches for it: a disk was replaced, and the replica begins with nothing.
     // Of a partition that is nowhere else that is all there is.
     let former = plan.partition.directory(of: self.nodeID)
-    let isReplaced = former != assignment.directory && !planner.hasOnline(former, self.nodeID)
+    let isReplaced = former != assignment.directory && former != assignment.movedFrom && !planner.hasOnline(former, self.nodeID)
     let isVouchedFor = plan.partition.hasLeader && plan.partition.inSyncReplicas.contains(self.nodeID)
     if isReplaced, !isVouchedFor, plan.partition.assignedReplicas != [self.nodeID] {
       plan.emptiedReplica = self.nodeID

@@ -56,7 +56,7 @@ hidden byte before, needed, gone, i;
 #ifdef COMPLETES_BELOW_MINIMUM
 #define isEnough true
 #else
-#define isEnough (count(isr & target) >= MINIMUM || isSubset(target, isr) || count(isr & target) >= count(before))
+#define isEnough (!removing || count(isr & target) >= MINIMUM || isSubset(target, isr))
 #endif
 #define awaited (count(removing) > count(adding) -> target : adding)
 

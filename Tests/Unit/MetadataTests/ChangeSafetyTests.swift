@@ -165,6 +165,33 @@ struct ChangeSafetyTests {
     #expect(cluster.compare([1: [0: 7], 2: [0: 2], 3: [0: 2]]) == 1)
   }
 
+  @Test(arguments: [false, true]) func anUnregisteredOnlyHolderStaysInAMove(returns: Bool) throws {
+    var cluster = try Cluster(replicas: [1], minInSync: 1)
+    try cluster.fence(1)
+    #expect(try cluster.reassign([2]) == nil)
+    try cluster.harness.run(UnregisterBroker(nodeID: NodeID(1)))
+    #expect(cluster.partition.isReplica(NodeID(1)))
+    if returns {
+      try cluster.restart(1)
+      #expect(cluster.compare([1: [0: 7], 2: [:]], isForced: true) == 1)
+    } else {
+      #expect(cluster.compare([2: [:]], isForced: true) == 2 && cluster.partition.assignedReplicas == nodes(2))
+    }
+  }
+
+  @Test(arguments: [false, true]) func aMovedLogStaysEligibleAfterItsOldDirectoryIsGone(isMoved: Bool) throws {
+    var cluster = try Cluster(minInSync: 1)
+    try cluster.fence(3, 2, 1)
+    let (old, new) = (MachineHarness.directory(1), KafkaUUID(high: 8, low: 8))
+    var registration = MachineHarness.registration(1, incarnation: 2, previousEpoch: cluster.harness.image.broker(NodeID(1))!.epoch)
+    registration.logDirectories = [new]
+    let epoch = try cluster.harness.run(registration)
+    let assignment = AssignReplicasToDirectories.Assignment(cluster.id, new, movedFrom: isMoved ? old : nil)
+    try cluster.harness.run(AssignReplicasToDirectories(nodeID: NodeID(1), epoch: epoch, [assignment]))
+    try cluster.harness.unfence(1)
+    #expect(cluster.partition.leader == (isMoved ? NodeID(1) : .none))
+  }
+
   @Test func aCancellationKeepsASuspectOfAnOfflinePartition() throws {
     var cluster = try Cluster(replicas: [1, 2])
     #expect(try cluster.reassign([1, 2, 3, 4]) == nil)
@@ -237,6 +264,69 @@ struct ChangeSafetyTests {
     #expect(history.unsyncedTopics == [ids[0]])
     history.note(.config(.defaultBroker, name: "flush.policy", value: "os"))
     #expect(history.unsyncedTopics == nil)
+  }
+
+  /// Broker 3 has replaced broker 2, and broker 1 is down.
+  private static func belowTheMinimum(keepsEligible: Bool) throws -> Cluster {
+    var cluster = try Cluster(replicas: [2, 1])
+    try cluster.setEligible(keepsEligible)
+    try cluster.fence(1)
+    _ = try cluster.reassign([3, 1])
+    try cluster.harness.alter(cluster.id, [2, 3])
+    return cluster
+  }
+
+  @Test(arguments: [false, true]) func aMoveKeepsItsSourceUntilTheTargetsCanCommit(keepsEligible: Bool) throws {
+    var cluster = try Self.belowTheMinimum(keepsEligible: keepsEligible)
+    try cluster.fence(2)
+    try cluster.restart(2)
+    #expect(cluster.partition.isReplica(NodeID(2)))
+    try cluster.harness.unfence(1)
+    try cluster.harness.alter(cluster.id, [3, 1])
+    #expect(cluster.partition.assignedReplicas == nodes(3, 1))
+  }
+
+  @Test func aMoveDoesNotCompleteWithoutALeader() throws {
+    var cluster = try Self.belowTheMinimum(keepsEligible: false)
+    try cluster.fence(2, 3)
+    #expect(try cluster.reassign([3]) == nil)
+    #expect(cluster.partition.isReplica(NodeID(2)))
+    try cluster.harness.unfence(3)
+    #expect(cluster.partition.assignedReplicas == nodes(3))
+  }
+
+  @Test func aCancellationKeepsASuspectBesideALeader() throws {
+    var cluster = try Cluster(replicas: [1, 2])
+    #expect(try cluster.reassign([1, 2, 3, 4]) == nil)
+    try cluster.harness.alter(cluster.id, [1, 2, 3])
+    try cluster.fence(1, 3)
+    try cluster.restart(3)
+    #expect(cluster.partition.leader == NodeID(2) && cluster.partition.suspectReplicas == nodes(3))
+    #expect(try cluster.reassign(nil) == .invalidReplicaAssignment)
+    try cluster.fence(3, 4)
+    try cluster.harness.run(GiveUpReassignmentTargets(nodes(3, 4)))
+    #expect(cluster.partition.isReplica(NodeID(3)))
+  }
+
+  @Test func theElectedLogStartOutlastsACrashOfAnOnlyReplica() throws {
+    var cluster = try Cluster()
+    try cluster.fence(3)
+    #expect(try cluster.reassign([3]) == nil)
+    try cluster.fence(2, 1)
+    try cluster.restart(1, 2, 3)
+    #expect(cluster.compare([1: [0: 5], 2: [0: 5], 3: [0: 9]], starts: [1: 4, 2: 4]) == 3)
+    try cluster.fence(3)
+    try cluster.restart(3)
+    #expect(cluster.partition.assignedReplicas == nodes(3) && cluster.partition.leader == NodeID(3))
+    #expect(cluster.partition.electedLogStart == Offset(4))
+  }
+
+  @Test func withoutAnELRFollowersMayTruncateAfterTheOnlyReplicaCrashed() throws {
+    var cluster = try Cluster(replicas: [1], minInSync: 1)
+    try cluster.setEligible(false)
+    try cluster.fence(1)
+    try cluster.restart(1)
+    #expect(cluster.partition.leader == NodeID(1) && cluster.partition.uncleanLeaderEpoch == cluster.partition.leaderEpoch)
   }
 
   @Test func aCancellationKeepsTheMinimum() throws {

@@ -158,6 +158,7 @@ public struct RegisterBroker: ControllerRequest {
         var change = PartitionChange()
         change.leader = self.nodeID
         change.reason = .uncleanShutdown
+        if partition.leaderRecoveryState == .recovering { change.electedLogStart = partition.electedLogStart }
         records.append(.partitionChange(id, change))
       }
     }

@@ -37,7 +37,8 @@ public enum MissingReplicaRule {
     if assigned.isAmong(directories) { return log == .lost ? .reportLost : .open }
     // After a quorum recovery, nothing shows which replica is complete. An empty one must not count as having reported its log.
     guard partition.awaitedReplicas.isEmpty else { return .hold }
-    let canRefill = complete.contains { $0 != node && image.isActive($0) && image.hasOnline(partition.directory(of: $0), $0) }
+    let others: [NodeID] = complete.filter { $0 != node && !partition.suspectReplicas.contains($0) }
+    let canRefill = others.contains { image.isActive($0) && image.hasOnline(partition.directory(of: $0), $0) }
     return canRefill ? .open : .hold
   }
 }

@@ -110,7 +110,7 @@ final class UnsyncedTopics: Sendable {
   }
 
   private static func countsUnsynced(_ topic: HostedTopic) -> Bool {
-    topic.config.flushPolicy != .fsync
+    topic.config.flushPolicy != .fsync || topic.hasOffline
       || topic.hostedPartitions.contains { partition in
         partition.state.withLock { state in
           state.unsynced.isWaiting || state.settings.leader.flushPolicy.durability == .written

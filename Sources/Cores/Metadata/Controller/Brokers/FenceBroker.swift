@@ -70,8 +70,10 @@ public struct UnregisterBroker: RetriableRequest {
       }
       plan.uncleanReplica = self.nodeID
       plan.inSyncReplicas.removeAll { $0 == self.nodeID }
-      let chosen = plan.addingReplicas.contains(self.nodeID) ? substitutes.choose(for: [self.nodeID], in: plan.partition) : nil
-      if let chosen { plan.replaceTargets(chosen) } else if !plan.awaitsDeparted(self.nodeID) { plan.giveUp([self.nodeID]) }
+      if !plan.awaitsDeparted(self.nodeID) {
+        let chosen = plan.addingReplicas.contains(self.nodeID) ? substitutes.choose(for: [self.nodeID], in: plan.partition) : nil
+        if let chosen { plan.replaceTargets(chosen) } else { plan.giveUp([self.nodeID]) }
+      }
       if let change = plan.change() { records.append(.partitionChange(id, change)) }
     }
     return records

@@ -182,12 +182,18 @@ extension PartitionPlan {
   /// The replicas that are known to have every committed record.
   var holders: [NodeID] { self.inSyncReplicas + self.partition.eligibleLeaderReplicas.filter { $0 != self.uncleanReplica } }
 
+  /// The holders, and the suspect replicas: if the holders lose power too, a suspect can have the most complete log.
+  var neededReplicas: [NodeID] {
+    self.holders + self.partition.suspectReplicas.filter { $0 != self.uncleanReplica && !self.inSyncReplicas.contains($0) }
+  }
+
   var revertLosesRack: Bool { self.racks.span(self.holders.filter(self.original.contains)) < self.racks.span(self.holders) }
 
-  /// Whether going back would drop a holder, and leave fewer than `count` of them.
+  /// Whether going back would drop a suspect, or drop a holder and leave fewer than `count` of them.
   func revertKeepsFewer(than count: Int) -> Bool {
     let kept: Int = self.holders.count(where: self.original.contains)
-    return kept < min(count, self.holders.count, self.original.count) && !mutates(self.mutant, .revertDropsCopies)
+    let dropsSuspect: Bool = self.neededReplicas.contains { !self.holders.contains($0) && !self.original.contains($0) }
+    return (dropsSuspect || kept < min(count, self.holders.count, self.original.count)) && !mutates(self.mutant, .revertDropsCopies)
   }
 
   /// Whether the controller may go back by itself.
@@ -220,7 +226,7 @@ extension PartitionPlan {
   /// would be fewer replicas than were asked for. Where going back would lose records or copies of them, it goes on without those targets,
   /// and keeps an old replica in place of each.
   mutating func giveUp(_ gone: [NodeID]) {
-    let gone: [NodeID] = gone.filter { !self.holders.contains($0) || mutates(self.mutant, .revertDropsCopies) }
+    let gone: [NodeID] = gone.filter { !self.neededReplicas.contains($0) || mutates(self.mutant, .revertDropsCopies) }
     if self.addingReplicas.contains(where: { gone.contains($0) }) {
       // While nobody leads, the unfinished copy of any target may be all that is left. Only an unregistered broker's is given up.
       if !self.partition.hasLeader, self.uncleanReplica == nil || !self.addingReplicas.allSatisfy(gone.contains) {

@@ -40,9 +40,9 @@ extension ControllerMachine {
 }
 
 extension PartitionPlan {
-  /// A target that has every committed record stays until its substitute has them too.
+  /// A target that may have every committed record stays until its substitute has them too.
   mutating func replaceTargets(_ substitutes: [NodeID: NodeID]) {
-    let kept: [NodeID] = self.holders.filter { substitutes[$0] != nil && !mutates(self.mutant, .revertDropsCopies) }
+    let kept: [NodeID] = self.neededReplicas.filter { substitutes[$0] != nil && !mutates(self.mutant, .revertDropsCopies) }
     self.assignedReplicas = self.assignedReplicas.map { substitutes[$0] ?? $0 } + kept
     self.removingReplicas += kept
     self.addingReplicas = self.addingReplicas.map { substitutes[$0] ?? $0 }

@@ -90,11 +90,11 @@ struct PartitionPlan {
     // One that only puts the replicas in another order has nothing to wait for.
     let onlyReorders =
       self.reason == .reassignmentStarted && !self.partition.isReassigning && self.addingReplicas.isEmpty && self.removingReplicas.isEmpty
-    let before = self.isReassigning ? self.partition.inSyncReplicas + self.partition.eligibleLeaderReplicas : []
     // A move that ends because a target was dropped has not brought what was asked for.
     let dropsTarget: Bool =
       self.reason != .reassignmentStarted && !self.partition.addingReplicas.allSatisfy(self.assignedReplicas.contains)
-    if self.completesReassignment(alsoCurrent: before) || onlyReorders {
+    // Without an ELR, an offline partition keeps its last ISR, whose members may have lost records since.
+    if (self.partition.hasLeader && self.completesReassignment()) || onlyReorders {
       change.reason = dropsTarget ? .reassignmentCancelled : .reassignmentCompleted
     }
     self.inSyncReplicas.removeAll { !self.assignedReplicas.contains($0) }
@@ -104,12 +104,16 @@ struct PartitionPlan {
     let planned = self.inSyncReplicas
     let leader = self.elect(&change)
     // A leader from outside the ISR may be the last replica that a reassignment waits for. No ISR change would follow to complete it.
-    let isFromOutside = leader != .none && !planned.contains(leader) && !self.isMutated(.electionLeavesReassignmentOpen)
-    if isFromOutside, self.completesReassignment(alsoCurrent: self.eligible) {
+    let isFromOutside = leader != .none && !(planned.contains(leader) && self.partition.hasLeader)
+    if isFromOutside, !self.isMutated(.electionLeavesReassignmentOpen), self.completesReassignment(keeping: leader) {
       self.eligible = self.eligible.filter { self.assignedReplicas.contains($0) }
     }
     if leader != self.partition.leader || self.replicasLeave { change.leader = leader }
     if self.isMutated(.leaderEpochIsKept), change.leader == self.partition.leader { change.leader = nil }
+    // A leader that still recovers may not have read the election that gave it this offset.
+    if change.leader != nil, leader != .none, self.partition.leaderRecoveryState == .recovering, change.reason != .uncleanElection {
+      change.electedLogStart = self.partition.electedLogStart
+    }
     self.settleEligible(leader)
     self.settleSuspects(leader)
     self.settleDeparture()
@@ -131,16 +135,16 @@ struct PartitionPlan {
   /// there before and is down does not hold it up, unless without those that go there would be too few in sync. Until then the old replicas
   /// serve on.
   ///
-  /// - Parameter alsoCurrent: replicas besides the planned ISR that are known to have every committed record.
-  private mutating func completesReassignment(alsoCurrent: [NodeID]) -> Bool {
-    if !self.isReassigning { return false }
+  /// - Parameter elected: a leader that this change has elected. A later change moves it, if it is to be removed.
+  private mutating func completesReassignment(keeping elected: NodeID = .none) -> Bool {
+    if !self.isReassigning || self.removingReplicas.contains(elected) { return false }
     let target = self.assignedReplicas.filter { !self.removingReplicas.contains($0) }
     let inSync = self.inSyncReplicas.filter { !self.removingReplicas.contains($0) }
     let awaited = self.removingReplicas.count > self.addingReplicas.count ? target : self.addingReplicas
-    let known = Set(self.inSyncReplicas + alsoCurrent)
+    // A replica that has left the ISR and the ELR can still have the only other copy.
     let isEnough =
-      inSync.count >= min(self.minInSyncReplicas, target.count, known.count)
-      && self.racks.span(inSync) >= min(self.racks.span(target), self.racks.span(self.inSyncReplicas + alsoCurrent))
+      self.removingReplicas.isEmpty
+      || (inSync.count >= min(self.minInSyncReplicas, target.count) && self.racks.span(inSync) >= self.racks.span(target))
     let isDone = self.isMutated(.reassignmentEndsEarly) || (isEnough && awaited.allSatisfy { inSync.contains($0) })
     guard !target.isEmpty, !inSync.isEmpty, isDone else { return false }
     // A leader that the reassignment removes stays until a reachable replica can succeed it.
@@ -224,7 +228,7 @@ struct PartitionPlan {
 
   private mutating func planSuspects() {
     self.suspects = self.partition.suspectReplicas
-    if let node = self.uncleanReplica, !self.suspects.contains(node), self.assignedReplicas.count > 1,
+    if let node = self.uncleanReplica, !self.suspects.contains(node), self.assignedReplicas.count > 1 || !self.keepsEligible,
       self.partition.inSyncReplicas.contains(node) || self.partition.eligibleLeaderReplicas.contains(node)
     {
       self.suspects.append(node)
@@ -237,10 +241,10 @@ struct PartitionPlan {
     self.suspects = self.canCommit ? [] : self.suspects.filter { !self.inSyncReplicas.contains($0) && self.assignedReplicas.contains($0) }
   }
 
-  /// Whether an unregistered broker has to stay in the assignment of an offline partition, so that a comparison waits for its log.
+  /// Whether an unregistered broker has to stay in the assignment of an offline partition, so that an election still finds its log.
   func awaitsDeparted(_ node: NodeID) -> Bool {
-    self.mayKeepLog && self.comparesLogs && !self.partition.hasLeader && self.partition.formerMembers.contains(node)
-      && !self.holders.isEmpty && !self.holders.contains(where: self.mayLead)
+    self.mayKeepLog && self.comparesLogs && !self.holders.contains(where: self.mayLead)
+      && (self.partition.formerMembers.contains(node) || !self.addingReplicas.contains(node))
   }
 
   /// If a former member goes and no holder is left, no comparison can show that a log is complete. Otherwise a comparison has to wait for
@@ -278,9 +282,6 @@ struct PartitionPlan {
       if self.suspects.contains(leader), leader != self.partition.leader {
         self.become(leader)
         change.reason = .lastKnownLeaderElection
-      } else if self.leaderRecoveryState == .recovering, leader != self.partition.leader || self.replicasLeave {
-        // It may not have read the election that gave it this offset.
-        change.electedLogStart = self.partition.electedLogStart
       }
       return leader
     }
@@ -288,7 +289,6 @@ struct PartitionPlan {
       self.inSyncReplicas = [chosen]
       self.eligible.removeAll { $0 == chosen }
       change.reason = .logsCompared
-      if self.leaderRecoveryState == .recovering { change.electedLogStart = self.partition.electedLogStart }
       return chosen
     }
     if case .mostComplete(let chosen) = self.election, self.assignedReplicas.contains(chosen), self.acceptable(chosen) {

@@ -69,7 +69,7 @@ extension ControllerDriver {
       case .complete(let request): self.decide(request, &state, &aftermath) { _ in }
       case .grow(let request): self.decide(request, &state, &aftermath) { _ in }
       case .removeExpiredTokens:
-        self.decide(RemoveExpiredTokens(now: self.environment.wallClock()), &state, &aftermath) { result in
+        self.decide(RemoveExpiredTokens(now: self.clocks.deletionTime(in: self.image)), &state, &aftermath) { result in
           guard case .success(true) = result else { return }
           self.quorum.perform { self.step { state, _ in state.active?.upkeep.moreTokensExpired(now: self.environment.now()) } }
         }

@@ -99,6 +99,7 @@ public final class ControllerDriver: Sendable {
   }
 
   public let quorum: RaftDriver
+  public let clocks: ClusterClocks
   let setup: ControllerSetup
   let environment: any Environment
   let listener: any MetadataListener
@@ -134,6 +135,7 @@ public final class ControllerDriver: Sendable {
     _ quorum: RaftDriver, _ setup: ControllerSetup, _ environment: any Environment, _ seed: UInt64, _ listener: any MetadataListener
   ) {
     (self.quorum, self.setup, self.environment, self.seed, self.listener) = (quorum, setup, environment, seed, listener)
+    self.clocks = ClusterClocks(node: setup.raft.local.node, environment: environment)
     let image = MetadataImage(clusterID: setup.raft.clusterID)
     self.published = Mutex(Published(image: image))
     self.state = Mutex(State(image: image))

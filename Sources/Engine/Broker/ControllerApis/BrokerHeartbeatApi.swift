@@ -4,7 +4,6 @@ import Controller
 import Environment
 import Metadata
 import Model
-import Synchronization
 import Wire
 
 /// BrokerHeartbeat (KIP-631): a broker says that it is alive, and what it wants.
@@ -13,7 +12,6 @@ final class BrokerHeartbeatApi: Sendable {
   private let controller: ControllerDriver
   private let rejector: RequestRejector
   private let heartbeatConnections = HeartbeatConnections()
-  private let clocks: Mutex<PeerClocks> = Mutex(PeerClocks())
 
   init(node: NodeContext, controller: ControllerDriver, rejector: RequestRejector) {
     self.node = node
@@ -32,7 +30,7 @@ final class BrokerHeartbeatApi: Sendable {
     // Before the answer, so that it is known when the connection ends. Who only claims to be that broker is left out.
     if self.controller.image.broker(heartbeat.nodeID)?.epoch == heartbeat.epoch {
       self.heartbeatConnections.heard(heartbeat.nodeID, by: context.client)
-      self.clocks.withLock { $0.note(Timestamp(request.wallClockMs), of: heartbeat.nodeID, now: self.node.environment.now()) }
+      self.controller.clocks.note(Timestamp(request.wallClockMs), of: heartbeat.nodeID)
     }
     self.controller.heartbeat(heartbeat) { result in
       switch result {
@@ -44,7 +42,8 @@ final class BrokerHeartbeatApi: Sendable {
             shouldShutDown: outcome.answer.shouldShutDown,
             sessionTimeoutMs: Int32(clamping: outcome.session.wholeMilliseconds),
             catchUpOffset: (outcome.answer.catchUpOffset ?? .unknown).rawValue, loadReportLevel: outcome.reportLevel.rawValue,
-            configOffset: outcome.configOffset.rawValue, peerClockMs: self.peerClock(of: NodeID(request.brokerId)).rawValue))
+            configOffset: outcome.configOffset.rawValue,
+            peerClockMs: self.controller.clocks.reference(for: NodeID(request.brokerId), in: self.controller.image).rawValue))
       case .failure(let error):
         self.rejector.note(error.code, request.brokerId, context)
         context.respond(BrokerHeartbeatResponse(errorCode: error.code))
@@ -56,15 +55,6 @@ final class BrokerHeartbeatApi: Sendable {
     if report.mayChange(self.controller.image) { self.controller.submit(report) { _ in } }
     let placement: PlaceAddresses = PlaceAddresses(after: heartbeat)
     if placement.mayChange(self.controller.image) { self.controller.submit(placement) { _ in } }
-  }
-
-  private func peerClock(of broker: NodeID) -> Timestamp {
-    let (now, wallClock, image): (Instant, Timestamp, MetadataImage) =
-      (self.node.environment.now(), self.node.environment.wallClock(), self.controller.image)
-    return self.clocks.withLock { clocks in
-      clocks.note(wallClock, of: self.node.config.nodeID, now: now)
-      return clocks.reference(for: broker, in: image, now: now)
-    }
   }
 
   /// If a broker sent its heartbeats on this connection, the controller probes it. This starts a fast failover.

@@ -3,6 +3,7 @@ import ConfigCore
 import Environment
 import Metadata
 import Model
+import Replication
 import Shares
 import Storage
 import Synchronization
@@ -43,6 +44,8 @@ final class SharePartition: Expirable {
   let leaderEpoch: LeaderEpoch
   let fetches: ShareFetchQueue
   private let services: ShareServices
+  /// `configure` brings it only a little later.
+  private let currentConfig: @Sendable () -> ShareGroupConfig?
   private let onRetired: @Sendable (SharePartition) -> Void
   private let state: Mutex<State>
   private let currentLog: Mutex<Partition>
@@ -50,8 +53,9 @@ final class SharePartition: Expirable {
   /// It loads its state with the first input.
   init(
     _ key: SharePartitionKey, log: Partition, leaderEpoch: LeaderEpoch, config: ShareGroupConfig, services: ShareServices,
-    onRetired: @escaping @Sendable (SharePartition) -> Void
+    currentConfig: @escaping @Sendable () -> ShareGroupConfig?, onRetired: @escaping @Sendable (SharePartition) -> Void
   ) {
+    self.currentConfig = currentConfig
     (self.key, self.leaderEpoch, self.services, self.onRetired) = (key, leaderEpoch, services, onRetired)
     self.currentLog = Mutex(log)
     self.fetches = ShareFetchQueue(environment: log.environment)
@@ -171,7 +175,9 @@ final class SharePartition: Expirable {
     case .respond(let token, let error): self.state.withLock { $0.confirmations.removeValue(forKey: token) }?.confirm(error)
     case .callCoordinator(let request):
       self.services.states.send(group: self.key.group, [(self.key.partition, request)]) { self.handle(.coordinatorResponded($0[0])) }
-    case .findStartOffset: self.environment.warm([], near: self.readingLane) { self.handle(.startOffsetFound(self.startOffset())) }
+    case .findStartOffset:
+      let now: Instant = self.environment.now()
+      self.environment.warm([], near: self.readingLane) { self.findStartOffset(askedAt: now, latest: self.find(.latest)) }
     case .writeDeadLetters(let letters):
       let config: ShareGroupConfig = self.state.withLock { $0.config }
       self.environment.warm([], near: self.readingLane) {
@@ -182,21 +188,30 @@ final class SharePartition: Expirable {
 
   var readingLane: UInt64 { self.key.partition.topicID.low &+ UInt64(self.key.partition.partition.rawValue) }
 
-  /// Applies `share.auto.offset.reset`. Blocks.
-  private func startOffset() -> Result<Offset, ApiError> {
-    func find(_ query: OffsetQuery) -> Result<Offset, ApiError> {
-      let reader: PartitionReader = PartitionReader(self.log)
-      return reader.offset(of: query, currentLeaderEpoch: self.leaderEpoch, seesUncommitted: false).map { $0.offset }.mapError {
-        ApiError($0.code)
+  /// Applies `share.auto.offset.reset`. The result is stored for good, so it waits until this broker's configs are confirmed. Blocks.
+  private func findStartOffset(askedAt: Instant, latest: Result<Offset, ApiError>) {
+    let lease: ServingLease = self.log.surroundings.lease
+    guard lease.knowsChanges(before: askedAt), let now: Timestamp = lease.deletionTime(self.environment)?.earliest else {
+      if self.state.withLock({ $0.isRetired }) { return }
+      _ = self.environment.schedule(after: .milliseconds(20)) {
+        self.environment.warm([], near: self.readingLane) { self.findStartOffset(askedAt: askedAt, latest: latest) }
       }
+      return
     }
-    switch self.state.withLock({ $0.config.offsetReset }) {
-    case .earliest: return find(.earliest)
-    case .latest: return find(.latest)
-    case .age(let milliseconds):
-      let (end, time): (Result<Offset, ApiError>, Int64) = (find(.latest), self.environment.wallClock().rawValue - milliseconds)
-      return find(.time(Timestamp(max(0, time)))).flatMap { $0 == .unknown ? end : .success($0) }
-    }
+    guard let config = self.currentConfig() else { return }
+    let start: Result<Offset, ApiError> =
+      switch config.offsetReset {
+      case .earliest: self.find(.earliest)
+      case .latest: latest
+      case .age(let milliseconds):
+        self.find(.time(Timestamp(max(0, now.rawValue - milliseconds)))).flatMap { $0 == .unknown ? latest : .success($0) }
+      }
+    self.handle(.startOffsetFound(start))
+  }
+
+  private func find(_ query: OffsetQuery) -> Result<Offset, ApiError> {
+    PartitionReader(self.log).offset(of: query, currentLeaderEpoch: self.leaderEpoch, seesUncommitted: false).map { $0.offset }
+      .mapError { ApiError($0.code) }
   }
 }
 

@@ -87,6 +87,7 @@ final class SharePartitions: Sendable {
       // Under the lock, so that `apply` finds every share partition that has an older config.
       let share: SharePartition = SharePartition(
         key, log: log, leaderEpoch: epoch, config: self.config(of: key.group), services: self.services,
+        currentConfig: { [weak self] in self?.config(of: key.group) },
         onRetired: { [weak self] in self?.remove($0) })
       state.groups[ExactName(key.group), default: Group()].partitions[key.partition] = share
       state.count += 1

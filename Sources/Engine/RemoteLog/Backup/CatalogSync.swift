@@ -179,6 +179,8 @@ final class CatalogSync: Sendable {
         }
         return self.write(catalog, replacing: nil, attempt: attempt)
       }
+      // Another broker with newer metadata may have written the catalog and the first objects since it was read.
+      if attempt == 1 { return self.read(attempt: 2) }
       let problem: String = "has no catalog, and its topics are not this cluster's, so nothing is written there"
       self.fail(TieringFault(.sharedPrefix, "\(self.services.bucket.url) \(problem). Give this cluster its own remote.storage.url"))
     }

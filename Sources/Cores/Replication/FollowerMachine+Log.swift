@@ -16,8 +16,8 @@ public struct FetchAnswer: Hashable, Sendable {
   public var divergence: Divergence?
   /// The leader counts only synced records, and this follower has reported others.
   public var mustSync: Bool = false
-  /// By the leader's config. False from Kafka and earlier releases.
-  public var isCompacted: Bool = false
+  /// Nil if the leader does not compact the log, and from Kafka and earlier releases.
+  public var compactionDelays: CompactionDelays?
   public var compaction: CompactionMarks?
 
   public struct Records: Hashable, Sendable {
@@ -90,7 +90,7 @@ extension FollowerMachine {
     // One whose records then cannot be appended fails once more.
     if answer.records == nil { self.lastWait = nil }
     self.leaderLogStartOffset = max(.zero, answer.logStartOffset)
-    if answer.isCompacted || answer.records != nil { self.isLeaderCompacting = answer.isCompacted }
+    self.leaderCompaction.note(answer)
     if let divergence = answer.divergence { return self.cut(divergence, into: &effects) }
     if self.tombstones.mustCopyAgain(self.log, under: answer.compaction, in: self.epoch), let marks = answer.compaction,
       self.mutant != .resumesAfterMissedTombstones

@@ -148,8 +148,7 @@ public struct FollowerMachine: Sendable {
   /// The leader is told no later log start offset, because a crash would bring back the records above this one.
   var storedLogStartOffset: Offset
   var tombstones: MissedTombstoneRule = MissedTombstoneRule()
-  /// As of the last records that it sent.
-  public internal(set) var isLeaderCompacting: Bool = false
+  public internal(set) var leaderCompaction: LeaderCompaction = LeaderCompaction()
   /// Where the leader reads on, if it reads ahead and no response was dropped. Beyond the log's end while an append is under way.
   var leaderReadOffset: Offset?
   /// The end of the first append in `lastEpoch`. Every offset from here on follows a record of that epoch.

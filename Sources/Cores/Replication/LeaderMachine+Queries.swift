@@ -32,6 +32,11 @@ extension LeaderMachine {
     return end < self.epochStartOffset && self.followers.contains { $0.node == node && !self.isElectable($0) }
   }
 
+  /// Whether a follower outside the ISR has fetched lately.
+  public func isBeingCopied(now: Instant) -> Bool {
+    self.followers.contains { !$0.isInSync && $0.durableEnd != .unknown && now - $0.lastFetchAt < .seconds(300) }
+  }
+
   private func isElectable(_ follower: FollowerProgress) -> Bool {
     follower.isInSync || follower.isProposed || self.eligibleReplicas.contains(follower.node)
   }

@@ -6,7 +6,7 @@ import Model
 ///
 /// A *pass* uploads the new records, or the whole log, and one commit then makes it the backup. Compaction waits meanwhile. So a backup
 /// always gives the table that the log gave at its end offset. The whole log is uploaded only if
-/// - compaction may have removed a tombstone or a marker that is not uploaded,
+/// - compaction has removed a tombstone or a marker that is not uploaded,
 /// - the backup is twice as large as the log, or consists of too many small uploads, or
 /// - the backup is damaged, belongs to another history, or has objects in another cluster's prefix.
 struct CompactedBackup: Sendable {
@@ -22,25 +22,26 @@ struct CompactedBackup: Sendable {
   private var needsWholeLog: Bool
   /// Uploads of records that the log does not have.
   private var diverged: [RemoteSegment] = []
-  /// No record after the backup had been compacted by then.
-  private var safeTime: Timestamp
+  /// The pass adds to the stored records.
+  private var isIncremental: Bool = false
 
   init(epoch: LeaderEpoch, _ stored: RemoteManifest, _ log: LocalLog, mutant: TieringMutant?) {
     self.mutant = mutant
     let common: Offset = stored.matchingEnd(of: log.lineage)
     (self.epoch, self.needsWholeLog) = (epoch, common < stored.endOffset || !stored.sources.isEmpty)
-    self.safeTime = stored.segment(holding: stored.endOffset + -1)?.uploadTime ?? .none
     if !log.isCopy { self.diverged = stored.segments.filter { $0.endOffset > common && !$0.isRestored } }
   }
 
   /// - Parameter dueEnd: see `UploadSchedule`.
   mutating func next(_ stored: RemoteManifest, _ log: LocalLog, dueEnd: Offset) -> Step? {
-    if log.config.backup?.copies != true { self.pass = nil } else if self.pass == nil { self.begin(stored, log, dueEnd: dueEnd) }
+    // A round that began before the pass can still remove tombstones.
+    if self.isIncremental, self.missesTombstones(stored, log) { self.pass = nil }
+    if log.config.uploads?.copies != true { self.pass = nil } else if self.pass == nil { self.begin(stored, log, dueEnd: dueEnd) }
     self.pass?.manifest.advanceStart(to: log.lineage.start)
-    guard let (manifest, end, time) = self.pass else { return nil }
+    guard let (manifest, end, _) = self.pass else { return nil }
     guard manifest.endOffset < end else {
       // If the commit fails, the manifest is read again, and this value is replaced.
-      (self.pass, self.needsWholeLog, self.diverged, self.safeTime) = (nil, false, [], time)
+      (self.pass, self.needsWholeLog, self.diverged) = (nil, false, [])
       return .commit(manifest)
     }
     // Each local segment takes at least one block of an upload.
@@ -52,20 +53,22 @@ struct CompactedBackup: Sendable {
     let (end, stable): (Offset, Offset) = (max(stored.endOffset, log.lineage.start), log.lastStableOffset)
     // A new leader may not know yet what is committed.
     guard stable >= min(stored.matchingEnd(of: log.lineage), log.lineage.end) else { return }
-    let isSafe: Bool = end >= min(stable, log.segments[log.segments.count - 1].baseOffset)
-    if isSafe { self.safeTime = log.time }
-    let retention: Int64 = log.config.compaction?.deleteRetention.wholeMilliseconds ?? .max
     let size: Int64 = log.byteCount(below: log.lineage.end)
     let isBloated: Bool = stored.segments.reduce(0) { $0 + $1.byteCount } > 2 * size + (64 << 10)
     let isScattered: Bool = stored.segmentCount > 256 + log.segments.count + Int(size >> 20)
-    let mayLackTombstones: Bool = !isSafe && log.time.rawValue - self.safeTime.rawValue >= retention / 2
-    if self.needsWholeLog || isBloated || isScattered || mayLackTombstones && !self.mutant.is(.missesTombstones) {
+    self.isIncremental = !(self.needsWholeLog || isBloated || isScattered || self.missesTombstones(stored, log))
+    if !self.isIncremental {
       var empty: RemoteManifest = RemoteManifest()
       (empty.diverged, empty.restoredEnd) = (stored.diverged + self.diverged, stored.restoredEnd)
       self.pass = (empty, stable, log.time)
     } else if end < min(dueEnd, stable) || stored.startOffset < log.lineage.start {
       self.pass = (stored, stable, log.time)
     }
+  }
+
+  private func missesTombstones(_ stored: RemoteManifest, _ log: LocalLog) -> Bool {
+    stored.missesTombstones(of: log.lineage, removedBelow: min(log.removedTombstonesEnd, log.lastStableOffset))
+      && !self.mutant.is(.missesTombstones)
   }
 
   mutating func noteUploaded(_ segments: [RemoteSegment], epochs: LeaderEpochCache, producers: ProducerTable?) {

@@ -54,6 +54,8 @@ public struct LocalLog: Hashable, Sendable {
   public var configOffset: Offset? = .unknown
   /// Up to when that is known.
   public var configConfirmedAt: Instant = .distantFuture
+  /// Compaction has removed tombstones or markers below this offset.
+  public var removedTombstonesEnd: Offset = .zero
   /// A resync removes the records from here on.
   public var truncationOffset: Offset?
 

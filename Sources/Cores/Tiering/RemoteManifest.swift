@@ -78,6 +78,11 @@ public struct RemoteManifest: Hashable, Sendable {
     min(self.endOfSharedEpochs(with: log), max(log.localStart, self.trustedEnd ?? Offset(.max)))
   }
 
+  /// Whether it may have values whose tombstones compaction removed before they were uploaded. The whole log has to replace it then.
+  public func missesTombstones(of log: LogLineage, removedBelow end: Offset) -> Bool {
+    !self.isEmpty && log.start == log.localStart && log.start < self.endOffset && self.endOffset < min(end, log.end)
+  }
+
   private func endOfSharedEpochs(with log: LogLineage) -> Offset {
     var end: Offset = self.endOffset
     for entry in self.epochs.entries.reversed() {

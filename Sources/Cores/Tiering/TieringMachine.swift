@@ -137,7 +137,7 @@ public struct TieringMachine: Sendable {
     self.noteConfigChange(log)
     let uploadedEnd: Offset = self.uploadedEnd(log)
     self.schedule?.noteUploaded(upTo: uploadedEnd, log)
-    if self.pending == nil, log.config.backup == nil || self.backup?.epoch != log.role.epoch || !mayWrite { self.backup = nil }
+    if self.pending == nil, !self.uploadsInPasses(log) || self.backup?.epoch != log.role.epoch || !mayWrite { self.backup = nil }
     guard self.pending == nil, !self.isBackingOff else { return }
     do throws(TieringFault) {
       guard let request = try self.nextRequest(&log, mayWrite: mayWrite, &effects) else {
@@ -149,6 +149,15 @@ public struct TieringMachine: Sendable {
       self.loadedEpoch = nil
       self.backOff(error, &effects)
     }
+  }
+
+  /// A topic that has become tiered first replaces an outdated backup. One commit does that, because followers may rely on the old one.
+  private func uploadsInPasses(_ log: LocalLog) -> Bool {
+    log.config.backup != nil || log.config.tiering != nil && !log.config.deletesRemoteLog && self.missesTombstones(log)
+  }
+
+  private func missesTombstones(_ log: LocalLog) -> Bool {
+    self.manifest?.missesTombstones(of: log.lineage, removedBelow: log.removedTombstonesEnd) == true
   }
 
   /// Tiering may have been turned off and on again in changes that a follower read together. Its manifest then names deleted objects.
@@ -189,7 +198,9 @@ public struct TieringMachine: Sendable {
     return hasSkipped || stored.trustedEnd != nil || stored.generation < log.generation
   }
 
-  private func deletableEnd(_ log: LocalLog) -> Offset { min(self.uploadedEnd(log), max(log.lineage.localStart, self.check.confirmedEnd)) }
+  private func deletableEnd(_ log: LocalLog) -> Offset {
+    self.missesTombstones(log) ? log.lineage.start : min(self.uploadedEnd(log), max(log.lineage.localStart, self.check.confirmedEnd))
+  }
 
   private func uploadedEnd(_ log: LocalLog) -> Offset { self.manifest?.matchingEnd(of: log.lineage) ?? log.lineage.localStart }
 
@@ -219,7 +230,7 @@ public struct TieringMachine: Sendable {
       throw TieringFault(.conflict, "the manifest was written in leader epoch \(stored.revision.epoch), and this leader has epoch \(epoch)")
     }
     if log.role == .resuming(epoch) { return mayWrite ? self.resume(stored, log, epoch) : nil }
-    if log.config.backup != nil { return mayWrite && !self.mutant.is(.skipsCompactedBackup) ? self.backUp(stored, log, epoch) : nil }
+    if self.uploadsInPasses(log) { return mayWrite && !self.mutant.is(.skipsCompactedBackup) ? self.backUp(stored, log, epoch) : nil }
 
     if log.config.deletesRemoteLog, log.configOffset == nil { return nil }
     let wanted: RemoteManifest = try self.reconciled(stored, &log, &effects)

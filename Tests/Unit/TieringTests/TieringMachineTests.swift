@@ -121,6 +121,9 @@ private struct Replica {
   mutating func compact() {
     let (end, time) = (self.log.segments[self.log.segments.count - 1].baseOffset, self.log.time.rawValue)
     let closed = self.records.filter { $0.offset < end }
+    if let last = self.records.last(where: { $0.deleteHorizon ?? .max <= time }) {
+      self.log.removedTombstonesEnd = max(self.log.removedTombstonesEnd, last.offset + 1)
+    }
     self.records.removeAll { old in old.deleteHorizon ?? .max <= time || closed.contains { $0.key == old.key && $0.offset > old.offset } }
     for (index, record) in self.records.enumerated() where record.isTombstone && record.offset < end {
       self.records[index].deleteHorizon = record.deleteHorizon ?? time + 6_000
@@ -317,6 +320,21 @@ private struct Replica {
       if Record.table(stored) != Record.table(history.filter { $0.offset < manifest.endOffset }) { return false }
     }
     return store.manifest?.endOffset == Offset(Int64(history.count))
+  }
+
+  @Test func aTopicThatBecomesTieredReplacesABackupThatMissedATombstone() throws {
+    var (store, leader) = (Store(), Replica(end: 50))
+    let tiering = leader.log.config.tiering
+    leader.makeCompacted()
+    for _ in 0..<5 { leader.tick(&store) }
+    let old = Set(try #require(store.manifest).segments.map(\.id))
+    leader.grow(to: 100)
+    leader.log.removedTombstonesEnd = Offset(60)
+    (leader.log.config.tiering, leader.log.config.backup, leader.log.config.compaction) = (tiering, nil, nil)
+    for _ in 0..<5 { leader.tick(&store) }
+    let manifest = try #require(store.manifest)
+    #expect(!old.isEmpty && old.isDisjoint(with: manifest.segments.map(\.id)))
+    #expect(manifest.startOffset == .zero && manifest.endOffset == Offset(100))
   }
 
   @Test func aCompactedBackupIsAlwaysATableThatTheLogHad() {

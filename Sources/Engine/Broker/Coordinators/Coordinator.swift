@@ -146,11 +146,14 @@ final class Coordinator<Machine: CoordinatorMachine>: Sendable {
 
   private func isLoading(_ term: Int) -> Bool { self.state.withLock { $0.isLeading && $0.term == term && $0.machine == nil } }
 
+  private var removalCount: Int64 { self.partition.withAttachedLog { $0.log.compactionMarks?.removalCount ?? 0 } }
+
   private func read(_ term: Int) {
     let began = self.environment.now()
     var machine = self.trade.make(self.environment.entropy(), began)
     // Nobody but this coordinator writes here, and it does not yet.
     let (start, end) = self.log.logRange
+    let removalCount: Int64 = self.removalCount
     let workspace = RecordWorkspace()
     var offset = self.environment.makes(.startsCoordinatorsEmpty) ? end.offset : start
     var recordCount = 0
@@ -169,6 +172,8 @@ final class Coordinator<Machine: CoordinatorMachine>: Sendable {
       self.events.record(.coordinatorNotLoaded(self.partition.topicPartition, reason: "\(error)"))
       return self.loadAgain(term)
     }
+    // Compaction may have removed the tombstone of a value that was read.
+    guard removalCount == self.removalCount else { return self.loadAgain(term) }
     // Without the lock, which leader changes need: this visits every group or transaction.
     var effects: [Machine.Effect] = []
     self.trade.prepare(&machine)

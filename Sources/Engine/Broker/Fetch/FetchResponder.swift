@@ -1,3 +1,4 @@
+import Base
 import Environment
 import LogCore
 import Model
@@ -160,7 +161,10 @@ final class FetchResponder: Sendable {
       data.divergingEpoch = .init(epoch: divergence.epoch.rawValue, endOffset: divergence.endOffset.rawValue)
     }
     if let range = read.readRange { (data.readOffset, data.readEndOffset) = (range.lowerBound.rawValue, range.upperBound.rawValue) }
-    (data.mustSync, data.isCompacted) = (read.mustSync, read.isCompacted)
+    data.mustSync = read.mustSync
+    if let delays = read.compactionDelays {
+      (data.minCompactionLagMs, data.deleteRetentionMs) = (delays.minLag.wholeMilliseconds, delays.deleteRetention.wholeMilliseconds)
+    }
     if let marks = read.compaction {
       data.compactions = [.init(removedTombstonesEnd: marks.removedTombstonesEnd.rawValue, removalCount: marks.removalCount)]
     }

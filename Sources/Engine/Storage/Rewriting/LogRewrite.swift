@@ -30,6 +30,9 @@ public final class LogRewrite: Sendable {
     self.round = Mutex(round)
   }
 
+  /// False once the log was truncated or shortened.
+  public var isCurrent: Bool { self.plan.isCurrent }
+
   /// How far it is: bytes read of those to be read.
   public var progress: (done: Int64, total: Int64) {
     self.round.withLock { round in

@@ -8,10 +8,14 @@ extension PartitionLog {
   /// What of the log can be compacted; nil if nothing, or if the log is not a compacted one. May read the time indexes of segments for the
   /// first time: on the background lane.
   ///
-  /// - Parameter highWatermark: nothing at or above it is touched.
-  public mutating func compactionCandidate(highWatermark: Offset, now: Timestamp) throws(StorageError) -> CompactionCandidate? {
+  /// - Parameters:
+  ///   - highWatermark: nothing at or above it is touched.
+  ///   - config: to use in place of the log's own.
+  public mutating func compactionCandidate(
+    highWatermark: Offset, config: CompactionConfig? = nil, now: Timestamp
+  ) throws(StorageError) -> CompactionCandidate? {
     // A recovery finds no gaps in what it has to check.
-    try self.compactionCandidate(below: self.recoveryPoint, highWatermark: highWatermark, now: now)
+    try self.compactionCandidate(below: self.recoveryPoint, highWatermark: highWatermark, config: config, now: now)
   }
 
   /// False if no compaction or sealing can become due before the log or its configuration changes.
@@ -34,9 +38,9 @@ extension PartitionLog {
   }
 
   private mutating func compactionCandidate(
-    below end: Offset, highWatermark: Offset, now: Timestamp
+    below end: Offset, highWatermark: Offset, config: CompactionConfig? = nil, now: Timestamp
   ) throws(StorageError) -> CompactionCandidate? {
-    guard let config = self.config.compaction, self.segments.count > 1, !self.replacement.isUnderWay else { return nil }
+    guard let config = config ?? self.config.compaction, self.segments.count > 1, !self.replacement.isUnderWay else { return nil }
     try self.requireOnline()
     let compactedEnd = self.store.checkpoints.compactedEnd(of: self.topicPartition)
     var limit = min(highWatermark, end)
@@ -69,19 +73,22 @@ extension PartitionLog {
   ///   - loadFactor: the share of them that is used.
   ///   - deletionGrace: tombstones and markers stay so much longer than `delete.retention.ms`: a replica that is away may not have them
   ///     yet, and would have to copy the log again.
+  ///   - config: to use in place of the log's own.
   ///   - clockSpread: by how much the true time may be ahead of `now`.
   public mutating func beginCompaction(
     _ candidate: CompactionCandidate, memory: Int, loadFactor: Double, deletionGrace: Duration = .zero, now: Timestamp,
-    clockSpread: Duration = .zero
+    config: CompactionConfig? = nil, clockSpread: Duration = .zero
   ) throws(StorageError) -> LogRewrite? {
     try self.requireOnline()
     if candidate.endOffset > self.activeSegmentBaseOffset { return nil }
     let plan = self.rewritePlan(now)
     // Written down before the first segment takes its place.
     self.store.checkpoints.expectGaps(below: candidate.endOffset, in: self.topicPartition)
-    self.store.checkpoints.noteRemovedTombstones(below: self.compactionMarks?.removedTombstonesEnd ?? .zero, in: self.topicPartition)
+    self.store.checkpoints.noteRemovedTombstones(below: self.removedTombstonesEnd, in: self.topicPartition)
+    var effective: LogConfig = self.config
+    effective.compaction = config ?? effective.compaction
     let round = CompactionRound(
-      plan, candidate, self.config, producers: try self.producerTable(), memory: memory, loadFactor: loadFactor,
+      plan, candidate, effective, producers: try self.producerTable(), memory: memory, loadFactor: loadFactor,
       deletionGrace: deletionGrace, clockSpread: clockSpread)
     return LogRewrite(plan, .compaction(round))
   }
@@ -94,6 +101,8 @@ extension PartitionLog {
     if removedEnd == nil, compactedEnd == .zero { return nil }
     return (removedEnd ?? compactedEnd, self.store.checkpoints.removalCount(of: self.topicPartition))
   }
+
+  public var removedTombstonesEnd: Offset { self.compactionMarks?.removedTombstonesEnd ?? .zero }
 
   /// Notes that this log is copied from one that lacks tombstones or markers below `end`. Returns whether the checkpoints have to be
   /// written before the next append.

@@ -18,8 +18,6 @@ final class LogRewriter: Sendable {
     var partitions: @Sendable () -> [Partition] = { [] }
     var isStopped = false
     var settings: RewritingSettings
-    /// This broker compacts topics by a default of its own, which their leaders may lack.
-    var hasOwnCompactDefault: Bool = false
     var schedule = RewriteSchedule()
     /// Those that are at work or will look for some.
     var workers: Set<Int> = []
@@ -57,6 +55,8 @@ final class LogRewriter: Sendable {
   private let background: BackgroundWork
   private let events: any BrokerEvents
   private let state: Mutex<State>
+  /// This broker compacts topics by a default of its own, which their leaders may lack. Read under partition locks.
+  private let hasOwnCompactDefault: Atomic<Bool> = Atomic(false)
 
   init(environment: any Environment, settings: RewritingSettings, background: BackgroundWork, events: any BrokerEvents) {
     self.environment = environment
@@ -75,8 +75,9 @@ final class LogRewriter: Sendable {
   /// Takes over what was changed while the broker runs.
   func configure(_ layers: BrokerConfigLayers) {
     let policy: (value: String, source: ConfigSource)? = layers.settings(of: Keys.topic.cleanupPolicy.brokerName).first
+    let isOwn: Bool = policy?.source != .dynamicDefaultBroker && policy?.value.lowercased().contains("compact") == true
+    self.hasOwnCompactDefault.store(isOwn, ordering: .relaxed)
     let isNews = self.state.withLock { state in
-      state.hasOwnCompactDefault = policy?.source != .dynamicDefaultBroker && policy?.value.lowercased().contains("compact") == true
       guard let settings = try? RewritingSettings(layers), settings != state.settings else { return false }
       state.settings = settings
       // Not before the start.
@@ -153,11 +154,9 @@ final class LogRewriter: Sendable {
     guard let time = partitions.first?.surroundings.lease.deletionTime(self.environment) else { return nil }
     let now: Timestamp = time.earliest
     var best: (partition: Partition, candidate: CompactionCandidate, config: CompactionConfig)?
-    let needsLeader: Bool = self.state.withLock { $0.hasOwnCompactDefault }
     for partition in partitions {
-      if needsLeader, partition.state.withLock({ $0.replica.follower?.isLeaderCompacting == false }) { continue }
       do throws(StorageError) {
-        guard let (candidate, config) = try Self.compactionCandidate(of: partition, now: now) else { continue }
+        guard let (candidate, config) = try self.compactionCandidate(of: partition, now: now) else { continue }
         if best.map({ candidate.goesBefore($0.candidate) }) ?? true { best = (partition, candidate, config) }
       } catch {
         self.fail(partition, error)
@@ -165,7 +164,7 @@ final class LogRewriter: Sendable {
     }
     guard let (partition, candidate, config) = best else { return nil }
     return self.job(worker, partition, compaction: config) { () throws(StorageError) in
-      try Self.beginCompaction(candidate, of: partition, memory: settings.keyMapBytes, loadFactor: settings.keyMapLoadFactor, time)
+      try Self.beginCompaction(candidate, of: partition, config, settings, time)
     }
   }
 
@@ -262,7 +261,7 @@ final class LogRewriter: Sendable {
 
   /// A compaction round ends with the configs that it began with.
   private func hasReason(_ job: Job, _ state: Partition.State) -> Bool {
-    !job.compacts || Self.compactionConfig(of: job.partition, state) == job.compaction
+    !job.compacts || self.compactionConfig(of: job.partition, state) == job.compaction
       || self.environment.makes(.finishesOutdatedCompaction)
   }
 
@@ -305,29 +304,39 @@ final class LogRewriter: Sendable {
   }
 
   /// Nil if the log must not be compacted now.
-  private static func compactionConfig(of partition: Partition, _ state: Partition.State) -> CompactionConfig? {
+  private func compactionConfig(of partition: Partition, _ state: Partition.State) -> CompactionConfig? {
     let hasDiverged: Bool = state.settings.mirroring?.divergedPartitions.contains(partition.key.partition) == true
-    return state.isInService && !hasDiverged ? state.log.config.compaction : nil
+    // A tombstone must not go while the value that it deletes is in the object store.
+    guard state.isInService, !hasDiverged, !state.log.hasRemoteRecords, var config = state.log.config.compaction else { return nil }
+    guard let leader = state.replica.follower?.leaderCompaction else { return config }
+    let own: CompactionDelays = CompactionDelays(minLag: config.minLag, deleteRetention: config.deleteRetention)
+    guard let delays = leader.delays(own: own, isOwnPolicy: self.hasOwnCompactDefault.load(ordering: .relaxed)) else { return nil }
+    (config.minLag, config.deleteRetention) = (delays.minLag, delays.deleteRetention)
+    return config
   }
 
   /// What there is to compact; nil if nothing is due.
-  private static func compactionCandidate(
+  private func compactionCandidate(
     of partition: Partition, now: Timestamp
   ) throws(StorageError) -> (CompactionCandidate, CompactionConfig)? {
     try partition.withAttachedLog { state throws(StorageError) -> (CompactionCandidate, CompactionConfig)? in
-      guard let config = Self.compactionConfig(of: partition, state), state.tiering.remote?.holdsCompaction != true else { return nil }
-      let candidate = try state.log.compactionCandidate(highWatermark: state.highWatermark, now: now)
+      guard let config = self.compactionConfig(of: partition, state), state.tiering.remote?.holdsCompaction != true else { return nil }
+      let candidate = try state.log.compactionCandidate(highWatermark: state.highWatermark, config: config, now: now)
       return candidate.flatMap { $0.isDue(config) ? ($0, config) : nil }
     }
   }
 
   private static func beginCompaction(
-    _ candidate: CompactionCandidate, of partition: Partition, memory: Int, loadFactor: Double, _ time: DeletionPermit.Time
+    _ candidate: CompactionCandidate, of partition: Partition, _ config: CompactionConfig, _ settings: RewritingSettings,
+    _ time: DeletionPermit.Time
   ) throws(StorageError) -> LogRewrite? {
     try partition.withAttachedLog { state throws(StorageError) in
-      try state.log.beginCompaction(
-        candidate, memory: memory, loadFactor: loadFactor, deletionGrace: state.replica.areAllInSync ? .zero : Self.deletionGrace,
-        now: time.earliest, clockSpread: time.spread)
+      // Each removal of a tombstone would make a follower that is catching up start over.
+      let isCopied: Bool = state.replica.isActiveLeader && state.replica.leader.isBeingCopied(now: partition.environment.now())
+      let grace: Duration = isCopied ? .milliseconds(Int64.max) : state.replica.areAllInSync ? .zero : Self.deletionGrace
+      return try state.log.beginCompaction(
+        candidate, memory: settings.keyMapBytes, loadFactor: settings.keyMapLoadFactor, deletionGrace: grace, now: time.earliest,
+        config: config, clockSpread: time.spread)
     }
   }
 
@@ -363,7 +372,7 @@ final class LogRewriter: Sendable {
       case .replace(let replacement): self.background.soon { self.replace(replacement, job) }
       case .compacted(let report):
         self.background.soon {
-          job.partition.withAttachedLog { $0.log.endCompaction(report) }
+          job.partition.withAttachedLog { if job.rewrite.isCurrent { $0.log.endCompaction(report) } }
           self.events.record(.compacted(job.partition.topicPartition, report, took: self.environment.now() - job.began))
           self.end(job, looksAgain: true)
         }

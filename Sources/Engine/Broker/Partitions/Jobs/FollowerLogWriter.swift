@@ -54,7 +54,11 @@ struct FollowerLogWriter: Sendable {
     var answer = FetchAnswer(
       position: position, error: data.errorCode, highWatermark: Offset(data.highWatermark), logStartOffset: Offset(data.logStartOffset))
     if data.readOffset >= 0 { answer.readEndOffset = Offset(data.readEndOffset) }
-    (answer.mustSync, answer.isCompacted) = (data.mustSync, data.isCompacted)
+    answer.mustSync = data.mustSync
+    if data.deleteRetentionMs >= 0 {
+      answer.compactionDelays = CompactionDelays(
+        minLag: .milliseconds(data.minCompactionLagMs), deleteRetention: .milliseconds(data.deleteRetentionMs))
+    }
     if let marks = data.compactions.first {
       answer.compaction = .init(removedTombstonesEnd: Offset(marks.removedTombstonesEnd), removalCount: marks.removalCount)
     }

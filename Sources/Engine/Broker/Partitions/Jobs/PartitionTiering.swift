@@ -61,6 +61,11 @@ struct PartitionTiering: Sendable {
       log.restoreSource = state.log.config.restoreSource(of: self.partition.key.partition)
       log.truncationOffset = state.log.isTiered ? state.settings.mirroring?.truncationOffsets[self.partition.key.partition] : nil
       log.fault = failure.map { TieringFault(.localDisk, "uploads or retention wait for a local file: \($0)") }
+      log.removedTombstonesEnd = state.log.removedTombstonesEnd
+      if config.compaction != nil, state.log.hasRemoteRecords {
+        let advice: String = "Set cleanup.policy=delete again, or delete the records before offset \(state.log.localLogStartOffset)"
+        log.fault = TieringFault(.misconfigured, "the log is not compacted, because some records are only in the object store. \(advice)")
+      }
       return log
     }
   }

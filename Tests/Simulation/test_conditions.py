@@ -96,24 +96,29 @@ REGRESSIONS = [
     (9336091, "--nodes 3 --seconds 75 --roles separate --faults all --load varied --conditions changes,log-dirs,racks,tiered-storage"),
     # A mirror did not store its log start offset, so deleted records returned after a promotion and a crash.
     (9501304, "--nodes 1 --seconds 26 --faults all --load varied --conditions mirror"),
+    # The unregistered broker of an offline partition's only replica left the assignment during a move, and the empty target was elected.
+    (9336601, "--nodes 3 --seconds 45 --roles separate --faults all --load mixed --conditions changes,floating-addresses,mistakes"),
+    # Two brokers were fenced while they waited for a silent voter to name the new controller.
+    (9336353, "--nodes 5 --seconds 30 --faults all --load mixed --conditions changes,new-addresses,racks,silent-host,tokens"),
+    # The admin did not repeat the deletion of a topic that had a backup.
+    (
+        9336727,
+        "--seconds 75 --roles separate --faults all --load mixed --conditions changes,floating-addresses,share-groups,tiered-storage",
+    ),
+    # The controller took a replica for empty that had moved out of a log directory just before that failed.
+    (9336922, "--nodes 3 --seconds 26 --faults all --load mixed --conditions log-dirs,security,tiered-storage"),
+    # The operator did not elect a leader after one holder's log was deleted and the other lost power.
+    (9337735, "--seconds 30 --roles separate --faults all --load mixed --conditions changes,log-dirs,new-addresses,racks,telemetry"),
+    # A broker took its cluster's first objects for another cluster's, because they were written after it had found no catalog.
+    (9337812, "--nodes 3 --seconds 24 --faults all --load recovery"),
+    # A controller whose clock had jumped ahead removed a valid delegation token.
+    (9338323, "--nodes 3 --seconds 75 --faults all --load mixed --conditions changes,telemetry,tokens"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = [
     # A broker died before it had created a new partition's log, and restarted without one of its volumes. It cannot tell that the log
     # never existed, so it waits for `apus storage give-up` after the volume is back.
     (9330465, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,share-groups"),
-    # The broker of an offline partition's only replica is unregistered during a move, and leaves the assignment. Its log becomes a stray,
-    # and an unclean election chooses the empty target.
-    (9336601, "--nodes 3 --seconds 45 --roles separate --faults all --load mixed --conditions changes,floating-addresses,mistakes"),
-    # Two members of an ISR are fenced together during a rolling restart at new addresses, and writes pause for more than 2 s.
-    (9336353, "--nodes 5 --seconds 30 --faults all --load mixed --conditions changes,new-addresses,racks,silent-host,tokens"),
-    # A manifest stays in the bucket. The cause is not known.
-    (
-        9336727,
-        "--seconds 75 --roles separate --faults all --load mixed --conditions changes,floating-addresses,share-groups,tiered-storage",
-    ),
-    # A partition without records stays offline although its replicas run.
-    (9336922, "--nodes 3 --seconds 26 --faults all --load mixed --conditions log-dirs,security,tiered-storage"),
 ]
 
 

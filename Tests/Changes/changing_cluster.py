@@ -20,6 +20,8 @@ HOUR_MS = 3_600_000
 BROKER_HEARTBEAT = 63
 # With these topic configs, `close_segment` works and the cleaner compacts every closed segment.
 SMALL_SEGMENTS = {"segment.bytes": 4_096, "min.cleanable.dirty.ratio": 0}
+# With these, the old records are synced, and later ones stay in the page cache.
+WITHOUT_SYNCS = {"flush.policy": "os", "flush.messages": len(OLD), "min.insync.replicas": 2}
 
 SETTINGS = {
     # A paused broker stays unfenced. A killed one is fenced at once, because it refuses connections.
@@ -133,10 +135,10 @@ class ChangingCluster(Zones):
     def wait_for_isr(self, *numbers):
         self.wait_for_all(lambda node: (found := requests.describe(node)) and set(found.isr_nodes) == set(numbers), f"the ISR {numbers}")
 
-    def wait_for_heartbeats(self):
-        """Until each broker has processed the response to a heartbeat that it sent after this call."""
+    def wait_for_heartbeats(self, *numbers):
+        """Until these brokers, or all, have processed the response to a heartbeat that they sent after this call."""
         counts = self.relay.heartbeats
-        goals = {f"broker-{number}": counts[f"broker-{number}"] + 3 for number in self.nodes}
+        goals = {f"broker-{number}": counts[f"broker-{number}"] + 3 for number in numbers or self.nodes}
         self.wait_for(lambda: all(counts[client_id] >= goal for client_id, goal in goals.items()), "a heartbeat of each broker")
 
     def elected_leader(self):
@@ -161,6 +163,9 @@ class ChangingCluster(Zones):
 
     def reassign(self, *replicas):
         assert requests.reassign(self.informed, list(replicas)) is None
+
+    def turn_off_elr(self):
+        self.apus("cluster", "features", "--downgrade", "eligible.leader.replicas.version=0")
 
     # Records
 
@@ -205,6 +210,9 @@ class ChangingCluster(Zones):
         synced = {path: int(size) for size, _, path in (line.partition(" ") for line in trace.splitlines())}
         sizes = {segment: synced.get(str(segment.resolve()), 0) for segment in self.segments(number)}
         return {segment: size for segment, size in sizes.items() if size < segment.stat().st_size}
+
+    def wait_for_syncs(self, *numbers):
+        self.wait_for(lambda: not any(map(self.unsynced_segments, numbers)), f"brokers {numbers} have synced their records")
 
     # Faults
 
@@ -263,6 +271,10 @@ class ChangingCluster(Zones):
     def set_clock(self, node, hours_ahead):
         with open(node.environment["WALL_CLOCK_FILE"], "a") as file:
             file.truncate(hours_ahead)
+
+    def set_all_clocks(self, hours_ahead):
+        for node in (self.voter, *self.nodes.values()):
+            self.set_clock(node, hours_ahead)
 
     def copy_disk(self, number):
         """Returns a function that restores the copy."""

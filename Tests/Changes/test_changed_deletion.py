@@ -35,9 +35,10 @@ def give_time_to_delete(cluster, number):
     happens_within(2, has_deleted)
 
 
-def set_all_clocks(cluster, hours_ahead):
-    for node in (cluster.voter, *cluster.nodes.values()):
-        cluster.set_clock(node, hours_ahead)
+def restart_follower_with(cluster, key, value):
+    cluster.stop(FOLLOWER)
+    cluster.nodes[FOLLOWER].settings[key] = value
+    cluster.restart(FOLLOWER)
 
 
 def expect_deletion_only_when_due(cluster, key):
@@ -49,7 +50,7 @@ def expect_deletion_only_when_due(cluster, key):
     assert cluster.leader_id() == FOLLOWER
     cluster.expect_records(VERSIONS)
     cluster.wait_for_isr(1, 2, 3)
-    set_all_clocks(cluster, 100)
+    cluster.set_all_clocks(100)
     cluster.expect_records([] if key == "retention.ms" else VERSIONS[-1:])
 
 
@@ -60,7 +61,7 @@ def test_a_time_limit_is_raised_while_a_replica_has_late_metadata(brokers, late,
     cluster = protected_for_two_hours(brokers, key)
     cluster.delay_metadata(late)
     cluster.alter(key, 50 * HOUR_MS)
-    set_all_clocks(cluster, 5)
+    cluster.set_all_clocks(5)
     give_time_to_delete(cluster, late)
     cluster.deliver_metadata()
     expect_deletion_only_when_due(cluster, key)
@@ -80,7 +81,7 @@ def test_the_clock_of_one_replica_jumps_ahead(brokers, wrong, key):
 @pytest.mark.long
 def test_the_clock_of_a_leader_that_sets_timestamps_jumps_back(brokers):
     cluster = brokers(3)
-    set_all_clocks(cluster, 5)
+    cluster.set_all_clocks(5)
     configs = {"retention.ms": 2 * HOUR_MS, "message.timestamp.type": "LogAppendTime", **SMALL_SEGMENTS}
     cluster.create_topic([1, 2, 3], configs, records=[])
     # Each broker is told the new time in the response to a heartbeat.
@@ -96,7 +97,7 @@ def test_the_clock_of_a_leader_that_sets_timestamps_jumps_back(brokers):
 @pytest.mark.parametrize(("from_arrival", "timestamp"), [("false", -1), ("true", 1_000)], ids=["no timestamp", "from arrival"])
 def test_the_clock_of_a_follower_is_behind_when_it_appends(brokers, from_arrival, timestamp):
     cluster = brokers(3)
-    set_all_clocks(cluster, 5)
+    cluster.set_all_clocks(5)
     cluster.create_topic([1, 2, 3], {"retention.ms": 2 * HOUR_MS, "retention.from.arrival": from_arrival}, records=[])
     cluster.wait_for_heartbeats()
     cluster.set_clock(cluster.nodes[FOLLOWER], 0)
@@ -149,9 +150,7 @@ def test_compaction_is_turned_off_while_a_follower_has_late_metadata_and_heartbe
 @pytest.mark.long
 def test_a_follower_compacts_by_its_own_default_only_if_its_leader_does(brokers):
     cluster = brokers(3)
-    cluster.stop(FOLLOWER)
-    cluster.nodes[FOLLOWER].settings["log.cleanup.policy"] = "compact"
-    cluster.restart(FOLLOWER)
+    restart_follower_with(cluster, "log.cleanup.policy", "compact")
     cluster.create_topic([1, 2, 3], SMALL_SEGMENTS, records=VERSIONS)
 
     def is_compacted():
@@ -161,6 +160,26 @@ def test_a_follower_compacts_by_its_own_default_only_if_its_leader_does(brokers)
     assert not happens_within(2, is_compacted)
     cluster.alter("cleanup.policy", "compact")
     cluster.wait_for(is_compacted, "the follower compacts")
+
+
+@pytest.mark.parametrize(
+    ("key", "written", "kept"),
+    [("log.cleaner.min.compaction.lag.ms", VERSIONS, VERSIONS), ("log.cleaner.delete.retention.ms", ["key:value", "key"], ["key:"])],
+    ids=["records", "tombstones"])
+def test_a_follower_with_a_shorter_default_keeps_what_its_leader_keeps(brokers, key, written, kept):
+    cluster = brokers(3, {key: 2 * HOUR_MS})
+    restart_follower_with(cluster, key, 1)
+    cluster.create_topic([1, 2, 3], {"cleanup.policy": "compact", **SMALL_SEGMENTS}, records=written)
+    # A tombstone is removed by a later round than its value.
+    for _ in range(4):
+        cluster.close_segment()
+        time.sleep(0.7)
+    restart_follower_with(cluster, key, 2 * HOUR_MS)
+    cluster.wait_for_isr(1, 2, 3)
+
+    cluster.stop(LEADER)
+    assert cluster.wait_for_leader() == FOLLOWER
+    cluster.expect_records(kept, ignored=["key:value"])
 
 
 @pytest.mark.long_except("cleanup.policy-delete")
@@ -234,7 +253,7 @@ def test_the_clock_of_a_group_coordinator_jumps_ahead(brokers):
 
 def test_the_clock_of_a_group_coordinator_is_behind_at_a_commit(brokers):
     cluster = brokers(3, {"offsets.retention.check.interval.ms": 200})
-    set_all_clocks(cluster, 8 * 24)
+    cluster.set_all_clocks(8 * 24)
     cluster.create_topic([1, 2, 3], records=[])
     coordinator = cluster.nodes[cluster.coordinator("readers", GROUP)]
     cluster.wait_for_heartbeats()

@@ -6,14 +6,14 @@ import shutil
 import pytest
 
 import single_requests as requests
-from changing_cluster import NEW, OLD, happens_within
+from changing_cluster import NEW, OLD, WITHOUT_SYNCS, happens_within
 from single_requests import TOPIC
 
 
 def create_topic_without_syncs(cluster, replicas=(1, 2, 3)):
     """The old records are on disk, and later ones stay in the page cache."""
-    cluster.create_topic(list(replicas), {"flush.policy": "os", "flush.messages": len(OLD), "min.insync.replicas": 2})
-    cluster.wait_for(lambda: not any(cluster.unsynced_segments(number) for number in replicas), "the old records are synced")
+    cluster.create_topic(list(replicas), WITHOUT_SYNCS)
+    cluster.wait_for_syncs(*replicas)
 
 
 def leave_the_only_complete_log_beside_a_suspect(cluster):
@@ -79,6 +79,27 @@ def test_a_replica_that_missed_a_deletion_is_elected_twice(brokers, interruption
         cluster.deliver_metadata()
         cluster.restart(3)
     cluster.wait_for_isr(1, 2, 3)
+    cluster.expect_records((OLD + NEW)[50:])
+
+
+def test_a_replica_that_missed_a_deletion_becomes_the_only_one_and_crashes(brokers):
+    cluster = brokers(4)
+    create_topic_without_syncs(cluster)
+    cluster.write(NEW)
+    cluster.stop(3)
+    cluster.reassign(3)
+    assert requests.delete_records(cluster.nodes[1], 50) is None
+    cluster.lose_power(2)
+    cluster.lose_power(1)
+
+    # The election of broker 3 completes the reassignment. Broker 3 learns of neither.
+    cluster.restart(3)
+    cluster.delay_metadata(3)
+    cluster.restart(1, 2)
+    assert cluster.wait_for_leader() == 3
+    cluster.kill(3)
+    cluster.deliver_metadata()
+    cluster.restart(3)
     cluster.expect_records((OLD + NEW)[50:])
 
 
@@ -211,7 +232,7 @@ def test_the_most_complete_log_leads_after_unclean_stops(brokers, first, last):
 @pytest.mark.long
 def test_writes_resume_without_the_elr_after_the_only_in_sync_replica_lost_power(brokers):
     cluster = brokers(4)
-    cluster.apus("cluster", "features", "--downgrade", "eligible.leader.replicas.version=0")
+    cluster.turn_off_elr()
     create_topic_without_syncs(cluster)
     cluster.write(NEW)
     # The followers learn from this write that the new records are committed.
@@ -224,6 +245,29 @@ def test_writes_resume_without_the_elr_after_the_only_in_sync_replica_lost_power
     cluster.write(["later:value"])
     cluster.expect_records([*OLD, *NEW, "last:value", "later:value"])
     cluster.wait_healthy()
+
+
+def test_a_replica_is_added_again_without_the_elr_after_the_only_replica_lost_power(brokers):
+    cluster = brokers(3)
+    cluster.turn_off_elr()
+    create_topic_without_syncs(cluster, [1, 2])
+    cluster.write(NEW)
+    # The follower learns from this write that the new records are committed.
+    cluster.write(["last:value"])
+    cluster.stop(2)
+    cluster.reassign(1)
+    cluster.lose_power(1)
+    cluster.restart(1)
+    cluster.wait_for_leader()
+
+    cluster.reassign(1, 2)
+    cluster.restart(2)
+    cluster.wait_for_isr(1, 2)
+    cluster.write(["later:value"])
+    cluster.stop(1)
+    cluster.restart(1)
+    assert cluster.wait_for_leader() == 2
+    cluster.expect_records([*OLD, "later:value"])
 
 
 @pytest.mark.long

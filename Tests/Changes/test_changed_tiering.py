@@ -1,4 +1,4 @@
-"""A follower with late metadata deletes no records by a tiering config that no longer applies."""
+"""A replica with late metadata loses no records, and revives no deleted keys, when the tiering configs change."""
 
 import time
 
@@ -93,3 +93,22 @@ def test_tiering_is_turned_on_again(cluster, late):
     cluster.wait_for_isr(1, 2, 3)
     happens_within(1, lambda: cluster.records() != FIRST)
     expect_on_the_follower(cluster, FIRST)
+
+
+def test_tiering_is_replaced_by_compaction_before_the_leader_deletes_the_remote_records(cluster):
+    write_singly(cluster, ["deleted:value", *FIRST])
+    alter(cluster, {"local.retention.bytes": 5_000})
+    cluster.wait_for(lambda: min(local_start(cluster, number) for number in (1, 2, 3)) > 10, "local retention")
+    cluster.write(["deleted"])
+    cluster.delay_metadata(1)
+    alter(cluster, OFF)
+    compacted = {"cleanup.policy": "compact", "delete.retention.ms": 100, "min.cleanable.dirty.ratio": 0}
+    alter(cluster, {"remote.log.delete.on.disable": "false", **compacted})
+    cluster.deliver_metadata()
+
+    def is_revived():
+        cluster.close_segment()
+        return [each for each in cluster.records() if each.startswith("deleted:")] == ["deleted:value"]
+
+    # A failing backup can delay compaction for some seconds.
+    assert not happens_within(20, is_revived)

@@ -1,13 +1,14 @@
-"""A broker with late metadata does not mistake a new topic for a deleted one, and is fenced if it stays late."""
+"""A broker with late metadata makes no lasting decision by a deleted topic or an old config, and is fenced if it stays late."""
 
 import re
 import time
 
 import pytest
+from confluent_kafka import ShareConsumer
 
 import single_requests as requests
-from changing_cluster import NEW, OLD
-from single_requests import GROUP, Transaction
+from changing_cluster import NEW, OLD, happens_within
+from single_requests import GROUP, TOPIC, Transaction
 
 pytestmark = pytest.mark.long
 
@@ -69,6 +70,27 @@ def test_an_offset_commit_for_a_recreated_topic_is_kept(brokers):
     assert requests.commit_offset(coordinator, "billing", 3) is None
     cluster.deliver_metadata()
     assert requests.committed_offset(coordinator, "billing") == 3
+
+
+def test_a_share_group_starts_by_a_config_that_the_leader_reads_late(brokers):
+    cluster = brokers(3, {"share.coordinator.state.topic.num.partitions": 1})
+    cluster.create_topic([1, 2, 3])
+    # This creates the internal topics.
+    cluster.apus("consume", TOPIC, "--share", "--group", "other", "--from-beginning", "--count", 1)
+    cluster.wait_for_metadata()
+    cluster.delay_metadata(1)
+    cluster.apus("group", "config", "workers", "--set", "share.auto.offset.reset=earliest")
+    received = set()
+    with ShareConsumer({"bootstrap.servers": cluster.bootstrap, "group.id": "workers"}) as worker:
+
+        def has_all():
+            received.update(f"{each.key().decode()}:{each.value().decode()}" for each in worker.poll(0.2))
+            return received == set(OLD)
+
+        worker.subscribe([TOPIC])
+        happens_within(5, has_all)
+        cluster.deliver_metadata()
+        cluster.wait_for(has_all, "the group receives every record")
 
 
 def test_a_broker_whose_metadata_stays_late_is_fenced_until_it_catches_up(brokers):

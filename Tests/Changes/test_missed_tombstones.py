@@ -5,7 +5,7 @@ import time
 import pytest
 
 import single_requests as requests
-from changing_cluster import NEW, OLD, SMALL_SEGMENTS, happens_within
+from changing_cluster import HOUR_MS, NEW, OLD, SMALL_SEGMENTS, happens_within
 from single_requests import TOPIC, Transaction
 
 COMPACTED = {"cleanup.policy": "compact", "delete.retention.ms": 100, **SMALL_SEGMENTS}
@@ -181,6 +181,57 @@ def test_a_copy_begins_while_a_compacted_segment_waits_for_its_swap(brokers, hea
     cluster.wait_for_isr(1, 2, 3)
     cluster.stop(1, 2)
     cluster.expect_records(padding)
+
+
+def test_a_copy_ends_although_a_tombstone_expires_every_hour(brokers):
+    cluster = brokers(3, {"replica.fetch.max.bytes": 4_096, "replication.quota.window.num": 2})
+    cluster.create_topic([1, 2], {**COMPACTED, "delete.retention.ms": 24 * HOUR_MS, "message.timestamp.type": "LogAppendTime"}, records=[])
+    for each in PADDING:
+        cluster.write([each])
+    hours = range(16)
+
+    def stored():
+        return [(record.key.decode(), record.value) for _, record in requests.stored_records(cluster.nodes[1])]
+
+    def delete_a_key(hour):
+        cluster.set_all_clocks(hour)
+        cluster.wait_for_heartbeats(1)
+        cluster.write([f"deleted-{hour}:value", f"deleted-{hour}"])
+        cluster.close_segment()
+        cluster.wait_for(lambda: (f"deleted-{hour}", b"value") not in stored(), "the leader compacts")
+
+    def copied_end():
+        return max((int(each.stem) for each in cluster.segments(3)), default=0)
+
+    def has_joined():
+        return 3 in cluster.partition().isr_nodes
+
+    def wait_for_progress():
+        """Until the copy has a fifth of the padding more, or has started over."""
+        end = copied_end()
+        cluster.wait_for(lambda: has_joined() or not end <= copied_end() < end + len(PADDING) // 5, "the copy advances")
+
+    # After its restart, the leader has never seen a fetch from broker 2.
+    cluster.stop(2, 1)
+    cluster.restart(1)
+    for hour in hours:
+        delete_a_key(hour)
+    # The leader keeps tombstones a week longer for an absent replica.
+    expiry = 24 + 7 * 24 + 1
+    delete_a_key(expiry)
+    cluster.wait_for(lambda: ("deleted-0", None) not in stored(), "the leader removes the first tombstone")
+
+    set_copy_rate(cluster, 12_000)
+    cluster.reassign(1, 3)
+    for hour in hours[1:]:
+        wait_for_progress()
+        if has_joined():
+            break
+        delete_a_key(expiry + hour)
+    assert has_joined()
+    cluster.stop(1)
+    cluster.wait_for_leader()
+    cluster.expect_records(PADDING, ignored=[f"deleted-{first + hour}:" for first in (0, expiry) for hour in hours])
 
 
 def test_the_leader_has_lost_its_high_watermark(brokers):

@@ -1,0 +1,86 @@
+"""A reassignment neither completes nor is cancelled while a replica that it would drop may have the only complete log."""
+
+import pytest
+
+import single_requests as requests
+from changing_cluster import NEW, OLD, WITHOUT_SYNCS, happens_within
+
+
+def begin_move(cluster, configs=WITHOUT_SYNCS):
+    """From broker 2 to 3, while 1 is down. It stays open, because 3 alone is below the minimum. Only 2 and 3 get the new records."""
+    cluster.create_topic([2, 1], configs)
+    cluster.stop(1)
+    cluster.reassign(3, 1)
+    cluster.wait_for_isr(2, 3)
+    cluster.wait_for_syncs(2, 3)
+    cluster.write(NEW)
+
+
+def expect_move_to_complete(cluster):
+    cluster.wait_for_isr(1, 3)
+    cluster.wait_for_all(lambda node: requests.describe(node).replica_nodes == [3, 1], "the reassignment completes")
+    cluster.expect_records(OLD + NEW)
+
+
+def test_the_source_crashes_before_the_target_loses_power(brokers):
+    cluster = brokers(4)
+    begin_move(cluster)
+    cluster.kill(2)
+    # Broker 3 loses power here, but the controller does not notice at once.
+    cluster.pause(3)
+    cluster.restart(2)
+    happens_within(2, lambda: not cluster.segments(2))
+    cluster.lose_power(3)
+
+    cluster.restart(3, 1)
+    expect_move_to_complete(cluster)
+
+
+def test_the_source_restarts_without_the_elr(brokers):
+    cluster = brokers(4)
+    cluster.turn_off_elr()
+    begin_move(cluster, {"min.insync.replicas": 2})
+    cluster.stop(2)
+    cluster.restart(2)
+    cluster.wait_for_isr(2, 3)
+    cluster.kill(3)
+    cluster.expect_records(OLD + NEW)
+
+    cluster.restart(3, 1)
+    expect_move_to_complete(cluster)
+
+
+@pytest.mark.parametrize("submitted", ["once", "twice"])
+def test_the_partition_is_offline_without_the_elr(brokers, submitted):
+    cluster = brokers(4)
+    begin_move(cluster)
+    cluster.kill(2)
+    cluster.lose_power(3)
+    cluster.restart(2)
+    cluster.turn_off_elr()
+    if submitted == "twice":
+        cluster.reassign(3, 1)
+
+    cluster.restart(3, 1)
+    expect_move_to_complete(cluster)
+
+
+def test_a_cancellation_keeps_a_target_that_crashed_before_the_leader_loses_power(brokers):
+    cluster = brokers(5)
+    cluster.create_topic([1, 2], WITHOUT_SYNCS)
+    cluster.stop(4)
+    cluster.reassign(1, 2, 3, 4)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.wait_for_syncs(1, 2, 3)
+    cluster.stop(1)
+    cluster.write(NEW)
+    cluster.kill(3)
+    # Broker 2 loses power here, but the controller does not notice at once.
+    cluster.pause(2)
+    cluster.restart(3)
+    code = requests.reassign(cluster.informed, None)
+    cluster.lose_power(2)
+
+    cluster.restart(1, 2)
+    cluster.expect_records(OLD + NEW)
+    assert code == "INVALID_REPLICA_ASSIGNMENT"

@@ -27,9 +27,9 @@ extension RaftMachine {
       self.search.askAt = .distantFuture
       return
     }
-    // A voter that stays silent must not hold up the search: this node's broker would be fenced meanwhile. Its response still counts.
+    // No leader announces itself to an observer, whose broker would be fenced while it waits for a silent voter. A late response counts.
     if self.search.call != nil { self.search.next += 1 }
-    self.search.askAt = known.count > 1 ? self.now + self.keepAliveInterval + self.networkAllowance : .distantFuture
+    self.search.askAt = known.count > 1 && !self.isVoter ? self.now + self.keepAliveInterval + self.networkAllowance : .distantFuture
     let destination = known[self.search.next % known.count]
     // Without a name: a replica says by a fetch what it has on disk, and not all of its log need be.
     self.search.call = self.call(destination, .search, .fetch(self.fetchRequest(by: ReplicaKey(.none), waitMax: .zero)))

@@ -14,6 +14,7 @@ struct ChangeSafetyTests {
     .ignoresUnsyncedTopics: Self.goesByThePolicyOfTheCrash, .revertDropsCopies: Self.dropsOnlyTheAbsentTarget,
     .electsUnfinishedCopy: Self.electsNoUnfinishedCopy, .toleratesLateMetadata: Self.fencesLateBroker,
     .recreatesUnseenTopic: Self.awaitsDeletionBeforeCreation, .revivesDeletedRecords: Self.handsOnTheLogStart,
+    .completesBelowMinimum: Self.keepsTheSourceUntilTheTargetsCanCommit,
   ]
 
   @Test(arguments: ControllerMutant.allCases.filter { Self.promises[$0] != nil }) func promiseHolds(mutant: ControllerMutant) throws {
@@ -55,6 +56,7 @@ struct ChangeSafetyTests {
           NodeID(node), leaderEpoch: LeaderEpoch(epochs.last?.key ?? -1), endOffset: Offset(epochs.last?.value ?? 0))
         for (epoch, offset) in epochs { end.epochEnds[LeaderEpoch(epoch)] = Offset(offset) }
         end.startOffset = Offset(starts[node] ?? 0)
+        if epochs.isEmpty { (end.endOffset, end.highWatermark) = (end.startOffset, end.startOffset) }
         return end
       }
       _ = try? self.harness.run(
@@ -94,6 +96,45 @@ struct ChangeSafetyTests {
     #expect(cluster.compare([1: [0: 2], 2: [0: 3]]) == -1)
     #expect(cluster.compare([1: [0: 2], 2: [0: 3], 3: [0: 3, 1: 7]]) == 3)
     #expect(cluster.partition.suspectReplicas.isEmpty)
+  }
+
+  @Test func aNewControllerWaitsForAReplicaThatMayBeStarting() throws {
+    var cluster = try Cluster()
+    try cluster.fence(3, 2, 1)
+    try cluster.restart(2, 1)
+    cluster.harness.activate()
+    #expect(cluster.compare([1: [0: 2], 2: [0: 2]]) == -1)
+    try cluster.harness.unfence(3)
+    #expect(cluster.compare([1: [0: 2], 2: [0: 2], 3: [0: 7]]) == 3)
+  }
+
+  @Test func anEmptiedLogOutranksAnOlderOne() throws {
+    var cluster = try Cluster(minInSync: 1)
+    try cluster.fence(2, 3, 1)
+    try cluster.restart(2, 3)
+    #expect(cluster.compare([2: [0: 5], 3: [:]], isForced: true, starts: [3: 9]) == 3)
+  }
+
+  @Test func anEmptiedMemberIsAWitnessAfterAnEarlierComparison() throws {
+    var cluster = try Cluster(replicas: [1, 2])
+    try cluster.fence(2, 1)
+    try cluster.restart(2, 1)
+    #expect(cluster.compare([1: [0: 5], 2: [0: 5]]) == 1)
+    try cluster.harness.alter(cluster.id, [1])
+    try cluster.harness.alter(cluster.id, [1, 2])
+    try cluster.fence(2, 1)
+    for node in Int32(1)...2 { try cluster.harness.addBroker(node, incarnation: 3) }
+    #expect(cluster.compare([1: [:], 2: [0: 5]], starts: [1: 9]) == 1)
+  }
+
+  @Test(arguments: [false, true]) func anUnregisteredHolderStaysWhileTheISRCannotCommit(isAdding: Bool) throws {
+    var cluster = try Cluster(replicas: isAdding ? [2, 3] : [2, 1, 3])
+    try cluster.fence(4, 5)
+    #expect(try cluster.reassign(isAdding ? [2, 3, 1, 4] : [2, 3, 4]) == nil)
+    try cluster.harness.alter(cluster.id, [2, 1, 3])
+    try cluster.fence(3, 1)
+    try cluster.harness.run(UnregisterBroker(nodeID: NodeID(1)))
+    #expect(cluster.partition.leader == NodeID(2) && cluster.partition.suspectReplicas == nodes(1))
   }
 
   @Test func aLaterEpochAloneDoesNotWin() throws {
@@ -267,8 +308,8 @@ struct ChangeSafetyTests {
   }
 
   /// Broker 3 has replaced broker 2, and broker 1 is down.
-  private static func belowTheMinimum(keepsEligible: Bool) throws -> Cluster {
-    var cluster = try Cluster(replicas: [2, 1])
+  private static func belowTheMinimum(_ mutant: ControllerMutant? = nil, keepsEligible: Bool) throws -> Cluster {
+    var cluster = try Cluster(mutant, replicas: [2, 1])
     try cluster.setEligible(keepsEligible)
     try cluster.fence(1)
     _ = try cluster.reassign([3, 1])
@@ -276,14 +317,16 @@ struct ChangeSafetyTests {
     return cluster
   }
 
-  @Test(arguments: [false, true]) func aMoveKeepsItsSourceUntilTheTargetsCanCommit(keepsEligible: Bool) throws {
-    var cluster = try Self.belowTheMinimum(keepsEligible: keepsEligible)
-    try cluster.fence(2)
-    try cluster.restart(2)
-    #expect(cluster.partition.isReplica(NodeID(2)))
-    try cluster.harness.unfence(1)
-    try cluster.harness.alter(cluster.id, [3, 1])
-    #expect(cluster.partition.assignedReplicas == nodes(3, 1))
+  private static func keepsTheSourceUntilTheTargetsCanCommit(_ mutant: ControllerMutant?) throws -> Bool {
+    try [false, true].allSatisfy { keepsEligible in
+      var cluster = try Self.belowTheMinimum(mutant, keepsEligible: keepsEligible)
+      try cluster.fence(2)
+      try cluster.restart(2)
+      guard cluster.partition.isReplica(NodeID(2)) else { return false }
+      try cluster.harness.unfence(1)
+      try cluster.harness.alter(cluster.id, [3, 1])
+      return cluster.partition.assignedReplicas == nodes(3, 1)
+    }
   }
 
   @Test func aMoveDoesNotCompleteWithoutALeader() throws {

@@ -258,7 +258,7 @@ import Testing
     try harness.run(UnregisterBroker(nodeID: NodeID(1)))
     try harness.run(UnregisterBroker(nodeID: NodeID(2)))
     let partition = try #require(harness.image.partition(id))
-    #expect(partition.assignedReplicas == nodes(2) && !partition.isReassigning)
+    #expect(partition.assignedReplicas == nodes(1) && !partition.isReassigning)
   }
 
   @Test func aTargetThatDoesNotComeBackIsGivenUp() throws {

@@ -159,7 +159,7 @@ struct ReplicaRepairer: Sendable {
       let isBack: Bool = plan.partition.repairReason == .deadBrokerRepair && plan.original.allSatisfy(plan.inSyncReplicas.contains)
       // While nobody leads, the unfinished copy may be all that is left.
       guard plan.partition.hasLeader else { return nil }
-      guard isBack || !full.isEmpty, !plan.addingReplicas.contains(where: plan.holders.contains), plan.revert() else { return nil }
+      guard isBack || !full.isEmpty, !plan.addingReplicas.contains(where: plan.neededReplicas.contains), plan.revert() else { return nil }
       if self.avoided.count >= Self.avoidedMax { self.avoided = [:] }
       if !full.isEmpty { self.avoided[id] = Set(self.avoided[id, default: []] + full).sorted() }
       return plan.change().map { .partitionChange(id, $0) }

@@ -34,7 +34,8 @@ struct ComparisonRule {
   func hasStartingReplica(_ partition: PartitionImage) -> Bool {
     partition.assignedReplicas.contains { node in
       guard let broker = self.state.image.broker(node), self.state.sessions.shutdownEpochs[node] != broker.epoch else { return false }
-      return broker.isFenced && !broker.isInControlledShutdown && self.state.sessions.isLive(node, broker.epoch)
+      // A new controller cannot know yet that a fenced broker is dead.
+      return broker.isFenced && !broker.isInControlledShutdown && self.state.sessions.mayHoldLease(node, broker.epoch)
     }
   }
 }

@@ -143,8 +143,8 @@ struct PartitionPlan {
     let awaited = self.removingReplicas.count > self.addingReplicas.count ? target : self.addingReplicas
     // A replica that has left the ISR and the ELR can still have the only other copy.
     let isEnough =
-      self.removingReplicas.isEmpty
-      || (inSync.count >= min(self.minInSyncReplicas, target.count) && self.racks.span(inSync) >= self.racks.span(target))
+      self.removingReplicas.isEmpty || self.isMutated(.completesBelowMinimum)
+      || (inSync.count >= min(self.minInSyncReplicas, target.count) && self.racks.span(inSync) >= self.racks.span(self.assignedReplicas))
     let isDone = self.isMutated(.reassignmentEndsEarly) || (isEnough && awaited.allSatisfy { inSync.contains($0) })
     guard !target.isEmpty, !inSync.isEmpty, isDone else { return false }
     // A leader that the reassignment removes stays until a reachable replica can succeed it.
@@ -241,10 +241,11 @@ struct PartitionPlan {
     self.suspects = self.canCommit ? [] : self.suspects.filter { !self.inSyncReplicas.contains($0) && self.assignedReplicas.contains($0) }
   }
 
-  /// Whether an unregistered broker has to stay in the assignment of an offline partition, so that an election still finds its log.
+  /// Whether an unregistered broker has to stay in the assignment, so that an election still finds its log.
   func awaitsDeparted(_ node: NodeID) -> Bool {
-    self.mayKeepLog && self.comparesLogs && !self.holders.contains(where: self.mayLead)
-      && (self.partition.formerMembers.contains(node) || !self.addingReplicas.contains(node))
+    guard self.mayKeepLog, self.comparesLogs else { return false }
+    if self.partition.formerMembers.contains(node), !self.canCommit { return true }
+    return !self.addingReplicas.contains(node) && !self.holders.contains(where: self.mayLead)
   }
 
   /// If a former member goes and no holder is left, no comparison can show that a log is complete. Otherwise a comparison has to wait for

@@ -74,7 +74,9 @@ struct ReplicaComparison {
     if mutates(self.state.mutant, .uncleanTakesTheFirst) { return candidates.first?.replica }
     guard let best = Self.best(candidates) else { return nil }
     // Electing a shorter log would cut that copy.
-    return self.ends.contains { ($0.leaderEpoch, $0.endOffset) > (best.leaderEpoch, best.endOffset) } ? nil : best.replica
+    if self.ends.contains(where: { ($0.leaderEpoch, $0.endOffset) > (best.leaderEpoch, best.endOffset) }) { return nil }
+    // An emptied log has no epoch to be ranked by.
+    return (Self.best(candidates.filter { $0.leaderEpoch == .unknown && self.knowsCommit($0, missingFrom: best) }) ?? best).replica
   }
 
   /// Of equal logs, the first.
@@ -97,7 +99,10 @@ struct ReplicaComparison {
   private func knowsCommit(_ witness: LogEnd, missingFrom other: LogEnd) -> Bool {
     var lossEpoch: LeaderEpoch = self.partition.uncleanLeaderEpoch
     if !mutates(self.state.mutant, .awaitsResyncedRecords) { lossEpoch = max(lossEpoch, self.resyncEpoch) }
-    if witness.committedEpoch < lossEpoch { return false }
+    // A former member has followed the last unclean election, but may not have applied a resync.
+    let isCurrent: Bool =
+      witness.leaderEpoch == .unknown && self.resyncEpoch == .unknown && self.partition.formerMembers.contains(witness.replica)
+    if witness.committedEpoch < lossEpoch, !isCurrent { return false }
     return witness.highWatermark > other.endOffset || (witness.committedEpoch > other.leaderEpoch && other.leaderEpoch != .unknown)
   }
 

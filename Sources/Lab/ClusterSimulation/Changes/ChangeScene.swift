@@ -72,6 +72,7 @@ enum ChangeScene {
 
   static let all: [[ChangeStep]] =
     Self.ofReplication + Self.ofElections + Self.ofDeletion + Self.ofAssignment + [Self.deletionAndPowerLoss] + Self.ofAge + Self.ofRemoval
+    + [Self.openMove]
 
   private static let ofReplication: [[ChangeStep]] = [
     [
@@ -154,6 +155,13 @@ enum ChangeScene {
       .loseLog(1), .kill(0), .wait(300), .start(1), .wait(1_200), .giveUp(1), .wait(1_000), .start(0), .wait(1_000),
     ],
   ]
+
+  /// The move cannot complete, because a replica that stays is down. Its source and its target then crash.
+  private static let openMove: [ChangeStep] =
+    unsynced + [
+      .set(minimum, "2"), .reassign([0, 1]), .wait(500), .kill(1), .awaitInSync(1), .reassign([3, 1]), .wait(1_000), .kill(0), .wait(300),
+      .start(0), .wait(700), .cutPower(3), .wait(300), .start(3), .start(1), .wait(1_500),
+    ]
 
   /// How many numbers `draw` is called with.
   static var drawCount: Int { Self.all.count + 3 }

@@ -4,8 +4,8 @@ import Controller
 import Metadata
 import Model
 
-/// No change of a partition makes things worse: a cancellation or substitution keeps its copies, and nobody but an operator elects an
-/// unfinished one.
+/// No change of a partition makes things worse: a completion, cancellation or substitution keeps its copies, and nobody but an
+/// operator elects an unfinished one.
 struct PartitionChangeCheck {
   private let change: PartitionTransition
   private let before: PartitionImage
@@ -29,11 +29,9 @@ struct PartitionChangeCheck {
     switch self.change.reason {
     case .reassignmentReplanned, .repairAbandoned:
       if kept < holders.count, self.change.after.inSyncReplicas.count < holders.count { self.fail("left \(kept) of the copies \(holders)") }
-    case .reassignmentCancelled where !allowsUnclean:
-      let minimum: Int = self.config(Keys.topic.minInSyncReplicas.name).flatMap { Int($0) } ?? 1
-      if kept < min(minimum, holders.count, self.change.after.assignedReplicas.count) {
-        self.fail("left \(kept) of the copies \(holders), with min.insync.replicas=\(minimum)")
-      }
+    case .reassignmentCancelled where !allowsUnclean: self.requireMinimum(of: holders)
+    // An operator who unregisters a broker gives up its copy.
+    case .reassignmentCompleted: self.requireMinimum(of: holders.filter { self.image.broker($0) != nil })
     // The simulated operators ask for an unclean election only where the topic allows none.
     case .uncleanElection where allowsUnclean:
       let (leader, former): (NodeID, [NodeID]) =
@@ -42,6 +40,15 @@ struct PartitionChangeCheck {
         self.fail("elected the unfinished copy on broker \(leader)")
       }
     default: break
+    }
+  }
+
+  private func requireMinimum(of holders: [NodeID]) {
+    let minimum: Int = self.config(Keys.topic.minInSyncReplicas.name).flatMap { Int($0) } ?? 1
+    let (after, kept): (PartitionImage, Int) = (self.change.after, holders.count(where: self.change.after.isReplica))
+    let joined: Int = after.inSyncReplicas.count { !holders.contains($0) }
+    if kept + joined < min(minimum, holders.count, after.assignedReplicas.count) {
+      self.fail("left \(kept + joined) copies in place of \(holders), with min.insync.replicas=\(minimum)")
     }
   }
 

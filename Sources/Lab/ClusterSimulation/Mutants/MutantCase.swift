@@ -201,6 +201,7 @@
       Self.changes("electsUnfinishedCopy", scene: 18),
       Self.changes("recreatesUnseenTopic", scene: 19),
       Self.changes("stampsByOwnClock", scene: 21),
+      Self.changes("completesBelowMinimum", scene: 26),
       // The coordinators'.
       MutantCase("answersCoordinatedEarly", 20..<24, load: .groups),
       MutantCase("startsCoordinatorsEmpty", 20..<24, load: .groups, quick: true),

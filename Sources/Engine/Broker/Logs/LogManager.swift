@@ -229,14 +229,25 @@ final class LogManager: Sendable {
     return isClean
   }
 
-  func closeDirectories(isClean: Bool) { for directory in self.directories.all { self.close(directory.store, isClean: isClean) } }
+  func closeDirectories(isClean: Bool) {
+    let closedCount: Int = self.directories.all.count { self.close($0.store, isClean: isClean) }
+    guard closedCount == self.directories.all.count else { return }
+    // Every record is synced. An earlier release would not keep the list up to date, so it must not find one.
+    try? self.node.environment.disk.removeFile(self.directories.metadata.store.path + "/" + LogDirectoryFile.unsyncedTopics)
+  }
 
-  private func close(_ directory: LogDirectory, isClean: Bool) {
+  /// Returns whether it was closed cleanly.
+  private func close(_ directory: LogDirectory, isClean: Bool) -> Bool {
     // Without the mark the next start checks what may be torn.
-    guard isClean else { return directory.closeUncleanly() }
+    guard isClean else {
+      directory.closeUncleanly()
+      return false
+    }
     do throws(StorageError) { try directory.closeCleanly(brokerEpoch: self.node.brokerEpoch) } catch {
       self.node.events.record(.checkpointFailed(logDirectory: directory.path, cause: error))
       directory.unlock()
+      return false
     }
+    return true
   }
 }

@@ -16,8 +16,7 @@ public struct FetchAnswer: Hashable, Sendable {
   public var divergence: Divergence?
   /// The leader counts only synced records, and this follower has reported others.
   public var mustSync: Bool = false
-  /// Nil if the leader does not compact the log, and from Kafka and earlier releases.
-  public var compactionDelays: CompactionDelays?
+  public var compactionNotice: CompactionNotice?
   public var compaction: CompactionMarks?
 
   public struct Records: Hashable, Sendable {
@@ -90,8 +89,8 @@ extension FollowerMachine {
     // One whose records then cannot be appended fails once more.
     if answer.records == nil { self.lastWait = nil }
     self.leaderLogStartOffset = max(.zero, answer.logStartOffset)
-    self.leaderCompaction.note(answer)
     if let divergence = answer.divergence { return self.cut(divergence, into: &effects) }
+    self.leaderCompaction.note(answer.compactionNotice, in: self.epoch)
     if self.tombstones.mustCopyAgain(self.log, under: answer.compaction, in: self.epoch), let marks = answer.compaction,
       self.mutant != .resumesAfterMissedTombstones
     {

@@ -1,3 +1,5 @@
+import Model
+
 /// How long compaction leaves records alone.
 public struct CompactionDelays: Hashable, Sendable {
   /// `min.compaction.lag.ms`
@@ -11,21 +13,32 @@ public struct CompactionDelays: Hashable, Sendable {
   }
 }
 
-/// Keeps a follower from removing records that its leader keeps. The two can have different defaults in their config files.
-public struct LeaderCompaction: Hashable, Sendable {
-  private var hasResponded: Bool = false
-  private var delays: CompactionDelays?
+/// What a leader tells its followers about its own compaction: in its first responses, and after each change.
+public enum CompactionNotice: Hashable, Sendable {
+  case off
+  case on(CompactionDelays)
+}
 
-  mutating func note(_ answer: FetchAnswer) {
-    self.hasResponded = true
-    if answer.compactionDelays != nil || answer.records != nil { self.delays = answer.compactionDelays }
+/// Keeps a follower from removing records that its leader keeps. The two can know different configs, or have different defaults.
+public struct LeaderCompaction: Hashable, Sendable {
+  /// Of the last response. Nil before the first.
+  private var epoch: LeaderEpoch?
+  /// Nil from Kafka and earlier releases.
+  private var notice: CompactionNotice?
+
+  mutating func note(_ notice: CompactionNotice?, in epoch: LeaderEpoch) {
+    if notice != nil || epoch != self.epoch { (self.notice, self.epoch) = (notice, epoch) }
   }
 
   /// The delays that the follower has to use. Nil if it must not compact.
   ///
   /// - Parameter isOwnPolicy: the follower's `cleanup.policy` may come from a default that only it has.
   public func delays(own: CompactionDelays, isOwnPolicy: Bool) -> CompactionDelays? {
-    guard let leader = self.delays else { return self.hasResponded && !isOwnPolicy ? own : nil }
-    return CompactionDelays(minLag: max(own.minLag, leader.minLag), deleteRetention: max(own.deleteRetention, leader.deleteRetention))
+    switch self.notice {
+    case nil: self.epoch != nil && !isOwnPolicy ? own : nil
+    case .off: nil
+    case .on(let leader):
+      CompactionDelays(minLag: max(own.minLag, leader.minLag), deleteRetention: max(own.deleteRetention, leader.deleteRetention))
+    }
   }
 }

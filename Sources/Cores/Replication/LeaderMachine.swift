@@ -17,6 +17,7 @@ public struct LeaderSettings: Hashable, Sendable {
   /// Before a replica that the controller refused or took out of the ISR is proposed again, unless its standing changes; and how long a
   /// copy of a request may be under way.
   public var proposalLifetime: Duration
+  public var compaction: CompactionNotice = .off
 
   public init(
     flushPolicy: FlushPolicy, minInSyncReplicas: Int = 1, minInSyncRacks: Int = 1, lagTimeMax: Duration = .seconds(30),
@@ -325,6 +326,10 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
   }
 
   private mutating func change(_ settings: LeaderSettings, _ now: Instant, _ lease: BrokerLease, into effects: inout [Effect]) {
+    for index in self.followers.indices where settings.compaction != self.settings.compaction {
+      self.followers[index].sentLogStartOffset = .unknown
+      if self.followers[index].parkedAt != nil { self.wakeFollower(index, into: &effects) }
+    }
     self.settings = settings
     for index in self.followers.indices { self.recountUnsynced(index, now, into: &effects) }
     self.recallDemoted(now)

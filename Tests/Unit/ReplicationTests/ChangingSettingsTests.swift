@@ -197,6 +197,39 @@ struct ChangingSettingsTests {
     Self.time(mutant)?.earliest == Timestamp(5_000) && Self.time(mutant, applied: 6) == nil && Self.time(mutant, lease: .none) == nil
   }
 
+  @Test func aFollowerCompactsNoSoonerThanItsLeader() {
+    var leader = LeaderCompaction()
+    let own = CompactionDelays(minLag: .zero, deleteRetention: .seconds(9))
+    #expect(leader.delays(own: own, isOwnPolicy: false) == nil)
+    leader.note(.off, in: LeaderEpoch(1))
+    leader.note(nil, in: LeaderEpoch(1))
+    #expect(leader.delays(own: own, isOwnPolicy: false) == nil)
+    leader.note(.on(CompactionDelays(minLag: .seconds(7), deleteRetention: .seconds(1))), in: LeaderEpoch(1))
+    #expect(leader.delays(own: own, isOwnPolicy: true) == CompactionDelays(minLag: .seconds(7), deleteRetention: .seconds(9)))
+    // A leader of an earlier release.
+    leader.note(nil, in: LeaderEpoch(2))
+    #expect(leader.delays(own: own, isOwnPolicy: false) == own && leader.delays(own: own, isOwnPolicy: true) == nil)
+  }
+
+  @Test func anIdleFollowerIsToldOfEachChangeOfCompaction() {
+    var leader = Self.leader(nil, inSync: [1, 2])
+    #expect(leader.machine.compactionNotice(for: NodeID(2)) == .off)
+    _ = leader.does(.followerAnswered(NodeID(2)))
+    #expect(leader.machine.compactionNotice(for: NodeID(2)) == nil && !leader.machine.owesOffsets(to: NodeID(2)))
+    var settings = leader.machine.settings
+    settings.compaction = .on(CompactionDelays(minLag: .zero, deleteRetention: .zero))
+    _ = leader.does(.settingsChanged(settings))
+    #expect(leader.machine.compactionNotice(for: NodeID(2)) == settings.compaction && leader.machine.owesOffsets(to: NodeID(2)))
+  }
+
+  @Test func aLogIsBeingCopiedWhileAFollowerOutsideTheISRFetches() {
+    var leader = Self.leader(nil, watermark: 9, inSync: [1, 2])
+    _ = leader.fetch(2, 9)
+    #expect(!leader.machine.isBeingCopied(now: leader.now))
+    _ = leader.fetch(3, 1)
+    #expect(leader.machine.isBeingCopied(now: leader.now) && !leader.machine.isBeingCopied(now: leader.now + .seconds(600)))
+  }
+
   @Test func metadataIsCurrentOnlyByALaterHeartbeat() {
     var (permit, answer) = (DeletionPermit(), HeartbeatAnswer(isFenced: false))
     answer.configOffset = Offset(7)

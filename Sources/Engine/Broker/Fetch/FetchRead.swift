@@ -42,7 +42,7 @@ struct FetchRead: Sendable {
   var mayDelayOffsets = false
   /// For a follower: see `FetchAnswer`.
   var mustSync: Bool = false
-  var compactionDelays: CompactionDelays?
+  var compactionNotice: CompactionNotice?
   var compaction: CompactionMarks?
   /// For a follower that is not in sync: what of the records counts against the quota, and whether there are some that it holds back.
   var throttledByteCount = 0

@@ -162,7 +162,8 @@ final class FetchResponder: Sendable {
     }
     if let range = read.readRange { (data.readOffset, data.readEndOffset) = (range.lowerBound.rawValue, range.upperBound.rawValue) }
     data.mustSync = read.mustSync
-    if let delays = read.compactionDelays {
+    if case .off? = read.compactionNotice { data.deleteRetentionMs = -2 }
+    if case .on(let delays)? = read.compactionNotice {
       (data.minCompactionLagMs, data.deleteRetentionMs) = (delays.minLag.wholeMilliseconds, delays.deleteRetention.wholeMilliseconds)
     }
     if let marks = read.compaction {

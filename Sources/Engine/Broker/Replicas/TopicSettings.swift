@@ -56,9 +56,11 @@ final class TopicSettings: Sendable {
     let jitterMax = min(config.segmentJitter, config.segmentAge).wholeMilliseconds
     let jitter = jitterMax > 0 ? Int64(self.node.environment.entropy() % UInt64(jitterMax)) : 0
     let expiration = self.node.dynamicConfig.settings.producerIDExpiration
+    let log: LogConfig = LogConfig(config, segmentJitter: .milliseconds(jitter), producerIDExpiration: expiration)
+    var leader: LeaderSettings = self.leaderSettings(config)
+    leader.compaction = log.compaction.map { .on(CompactionDelays(minLag: $0.minLag, deleteRetention: $0.deleteRetention)) } ?? .off
     return PartitionSettings(
-      log: LogConfig(config, segmentJitter: .milliseconds(jitter), producerIDExpiration: expiration),
-      leader: self.leaderSettings(config), follower: self.followerSettings(config), flushInterval: config.flushInterval,
+      log: log, leader: leader, follower: self.followerSettings(config), flushInterval: config.flushInterval,
       throttledLeaders: config.throttledLeaders, throttledFollowers: config.throttledFollowers, mirroring: config.mirroring,
       producerMask: config.mirroring?.sourceClusterID.map { ProducerIDMask(self.node.clusterID, $0) },
       mayHaveMovedProducers: config.mirroring != nil || config.restoreSource != nil)

@@ -55,9 +55,10 @@ struct FollowerLogWriter: Sendable {
       position: position, error: data.errorCode, highWatermark: Offset(data.highWatermark), logStartOffset: Offset(data.logStartOffset))
     if data.readOffset >= 0 { answer.readEndOffset = Offset(data.readEndOffset) }
     answer.mustSync = data.mustSync
+    if data.deleteRetentionMs == -2 { answer.compactionNotice = .off }
     if data.deleteRetentionMs >= 0 {
-      answer.compactionDelays = CompactionDelays(
-        minLag: .milliseconds(data.minCompactionLagMs), deleteRetention: .milliseconds(data.deleteRetentionMs))
+      answer.compactionNotice = .on(
+        CompactionDelays(minLag: .milliseconds(data.minCompactionLagMs), deleteRetention: .milliseconds(data.deleteRetentionMs)))
     }
     if let marks = data.compactions.first {
       answer.compaction = .init(removedTombstonesEnd: Offset(marks.removedTombstonesEnd), removalCount: marks.removalCount)

@@ -42,7 +42,9 @@ struct CompactedBackup: Sendable {
     guard manifest.endOffset < end else {
       // If the commit fails, the manifest is read again, and this value is replaced.
       (self.pass, self.needsWholeLog, self.diverged) = (nil, false, [])
-      return .commit(manifest)
+      var next: RemoteManifest = manifest
+      if !self.isIncremental || stored.isEmpty { next.removedTombstonesEnd = min(log.removedTombstonesEnd, end) }
+      return .commit(next)
     }
     // Each local segment takes at least one block of an upload.
     let limit: Offset? = log.segments.lazy.map { $0.baseOffset }.filter { $0 > manifest.endOffset }.dropFirst(64).first

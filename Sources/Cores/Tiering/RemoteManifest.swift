@@ -32,6 +32,8 @@ public struct RemoteManifest: Hashable, Sendable {
   public var producers: ProducerTable?
   /// The records below came from another cluster.
   public var restoredEnd: Offset = .zero
+  /// It was uploaded from a log that had lost tombstones or markers below this offset.
+  public var removedTombstonesEnd: Offset = .zero
   /// See `PrefixGeneration`.
   public var generation: Int64 = 0
   /// Set if `UploadCheck` has found other records than the local ones from here on. It is not stored.
@@ -79,7 +81,7 @@ public struct RemoteManifest: Hashable, Sendable {
   }
 
   /// Whether it may have values whose tombstones compaction removed before they were uploaded. The whole log has to replace it then.
-  public func missesTombstones(of log: LogLineage, removedBelow end: Offset) -> Bool {
+  func missesTombstones(of log: LogLineage, removedBelow end: Offset) -> Bool {
     !self.isEmpty && log.start == log.localStart && log.start < self.endOffset && self.endOffset < min(end, log.end)
   }
 

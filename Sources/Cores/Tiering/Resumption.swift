@@ -38,9 +38,10 @@ struct Resumption: Sendable {
       let producers: ProducerTable? = log.isCopy || log.restoreSource != nil ? stored.producers : nil
       return .request(.resume(stored.summary, producers, self.epoch))
     }
-    // Records that the log gives up may have replaced earlier values of their keys.
+    // Records that the log gives up may have replaced earlier values of their keys. And the backup may lack tombstones that it needs.
     let common: Offset = stored.matchingEnd(of: log.lineage)
-    let start: Offset = common < log.lineage.end ? stored.startOffset : max(stored.startOffset, common)
+    let start: Offset =
+      common < max(log.lineage.end, stored.removedTombstonesEnd) ? stored.startOffset : max(stored.startOffset, common)
     return .request(.download(stored, from: self.downloadedEnd ?? start, self.epoch))
   }
 

@@ -153,11 +153,9 @@ public struct TieringMachine: Sendable {
 
   /// A topic that has become tiered first replaces an outdated backup. One commit does that, because followers may rely on the old one.
   private func uploadsInPasses(_ log: LocalLog) -> Bool {
-    log.config.backup != nil || log.config.tiering != nil && !log.config.deletesRemoteLog && self.missesTombstones(log)
-  }
-
-  private func missesTombstones(_ log: LocalLog) -> Bool {
-    self.manifest?.missesTombstones(of: log.lineage, removedBelow: log.removedTombstonesEnd) == true
+    if log.config.backup != nil { return true }
+    return log.config.tiering != nil && !log.config.deletesRemoteLog
+      && self.manifest?.missesTombstones(of: log.lineage, removedBelow: log.removedTombstonesEnd) == true
   }
 
   /// Tiering may have been turned off and on again in changes that a follower read together. Its manifest then names deleted objects.
@@ -198,9 +196,7 @@ public struct TieringMachine: Sendable {
     return hasSkipped || stored.trustedEnd != nil || stored.generation < log.generation
   }
 
-  private func deletableEnd(_ log: LocalLog) -> Offset {
-    self.missesTombstones(log) ? log.lineage.start : min(self.uploadedEnd(log), max(log.lineage.localStart, self.check.confirmedEnd))
-  }
+  private func deletableEnd(_ log: LocalLog) -> Offset { min(self.uploadedEnd(log), max(log.lineage.localStart, self.check.confirmedEnd)) }
 
   private func uploadedEnd(_ log: LocalLog) -> Offset { self.manifest?.matchingEnd(of: log.lineage) ?? log.lineage.localStart }
 

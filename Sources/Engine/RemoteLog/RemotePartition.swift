@@ -92,7 +92,7 @@ public final class RemotePartition: Sendable {
   /// The local records below are in the store.
   ///
   /// - Parameter configOffset: of a config change that the manifest must take account of.
-  public func uploadedEnd(of log: LogLineage, configOffset: Offset? = nil, removedTombstonesEnd: Offset = .zero) -> Offset {
+  public func uploadedEnd(of log: LogLineage, configOffset: Offset? = nil) -> Offset {
     if self.services.runtime.mutant.is(.deletesBeforeUpload) { return log.end }
     let known: Published = self.published.withLock { $0 }
     if let configOffset, configOffset != known.configOffset { return log.start }
@@ -100,7 +100,6 @@ public final class RemotePartition: Sendable {
     guard let generation = self.catalog.generation, let manifest = known.manifest, manifest.generation >= generation else {
       return log.start
     }
-    if manifest.missesTombstones(of: log, removedBelow: removedTombstonesEnd) { return log.start }
     return min(manifest.matchingEnd(of: log), max(log.localStart, known.check.confirmedEnd))
   }
 

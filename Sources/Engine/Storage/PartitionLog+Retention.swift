@@ -145,6 +145,12 @@ extension PartitionLog {
       if exchange(&decision.rollsActiveSegment, with: false) { decision.reasons.removeLast() }
       while !decision.reasons.isEmpty, self.lacksSnapshot(atSegment: decision.reasons.count) { decision.reasons.removeLast() }
     }
+    // The store may have values and open transactions whose tombstones and markers the local segments have lost. Reads must not mix both.
+    if self.isTiered, !decision.rollsActiveSegment, self.segments[decision.reasons.count].baseOffset < self.removedTombstonesEnd {
+      while !decision.reasons.isEmpty, self.segments[decision.reasons.count].baseOffset > self.logStartOffset {
+        decision.reasons.removeLast()
+      }
+    }
     guard !decision.reasons.isEmpty else { return nil }
     if decision.rollsActiveSegment { try self.rollActive(now: now) }
     // The producers of what goes are known from the snapshot at the first segment that stays, so that should be there first.

@@ -347,11 +347,13 @@ private struct Replica {
     }
   #endif
 
-  @Test(arguments: [(45, 45), (55, 0)]) func aCompactedLogThatDivergesIsDownloadedWhole(end: Int64, start: Int64) throws {
+  @Test(arguments: [(45, 45, 45), (55, 0, 0), (45, 46, 0)])
+  func aCompactedLogThatDivergesOrMissedTombstonesIsDownloadedWhole(end: Int64, removedEnd: Int64, start: Int64) throws {
     var (store, leader, successor) = (Store(), Replica(epochs: [(0, 0), (1, 50)], end: 105), Replica(end: end))
     leader.tick(&store)
     successor.makeCompacted()
     var stored = try #require(store.manifest)
+    stored.removedTombstonesEnd = Offset(removedEnd)
     stored.producers = ProducerTable()
     let step = Resumption(epoch: LeaderEpoch(2)).next(stored, successor.log, markerID: { stored.revision }, mutant: nil)
     let request: TieringMachine.Request? = if case .request(let request) = step { request } else { nil }

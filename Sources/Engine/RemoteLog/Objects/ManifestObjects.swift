@@ -142,7 +142,8 @@ public struct ManifestObjects: Sendable {
       pages: manifest.pages.map { .init(leaderEpoch: $0.id.epoch.rawValue, nonce: Int64(bitPattern: $0.id.nonce)) },
       segments: manifest.recent.map { entry($0, isDiverged: false) } + manifest.diverged.map { entry($0, isDiverged: true) },
       sources: manifest.sources, producers: ByteBuffer(bytes: manifest.producers.map(ProducerSnapshot.encode) ?? []),
-      restoredEnd: manifest.restoredEnd.rawValue, generation: manifest.generation)
+      restoredEnd: manifest.restoredEnd.rawValue, generation: manifest.generation,
+      removedTombstonesEnd: manifest.removedTombstonesEnd.rawValue)
   }
 
   /// Its pages have no segments yet.
@@ -160,6 +161,7 @@ public struct ManifestObjects: Sendable {
     manifest.recent.reserveCapacity(object.segments.count)
     manifest.producers = try? ProducerSnapshot.decode(Array(buffer: object.producers), endOffset: .zero)
     manifest.restoredEnd = Offset(object.restoredEnd)
+    manifest.removedTombstonesEnd = Offset(object.removedTombstonesEnd)
     manifest.generation = object.generation
     let sizes: Range<Int64> = 0..<1 << 32
     for entry in object.segments {

@@ -99,9 +99,7 @@ struct LogRetention: Sendable {
       let configOffset: Offset? = self.partition.surroundings.lease.currentConfigOffset(self.partition.environment)
       let mayDrop: Bool = configOffset != nil || self.partition.surroundings.directory.reserve.isShort
       let remote: RemotePartition? = mayDrop ? state.tiering.remote : nil
-      let uploadedEnd: Offset =
-        remote?.uploadedEnd(of: state.log.lineage, configOffset: configOffset, removedTombstonesEnd: state.log.removedTombstonesEnd)
-        ?? .zero
+      let uploadedEnd: Offset = remote?.uploadedEnd(of: state.log.lineage, configOffset: configOffset) ?? .zero
       return try state.log.beginRetention(
         highWatermark: state.highWatermark, uploadedEnd: uploadedEnd, now: now, isDiskFull: isDiskFull, expiresRecords: expiryTime != nil)
     }

@@ -16,7 +16,7 @@ import Musl
 /// them ten times faster: `RAFT_SEEDS=0-20000 swift test -c release --disable-xctest --enable-swift-testing --filter RaftSimulation`.
 @Suite("A quorum in trouble")
 struct SimulationTests {
-  static var seeds: Range<UInt64> { Self.seedRange(quick: 40..<60) }
+  static var seeds: Range<UInt64> { Self.seedRange(quick: 60..<80) }
 
   /// - Parameter quick: the seeds of the quick suite. They must reach every event that the test counts.
   static func seedRange(quick: Range<UInt64>) -> Range<UInt64> {

@@ -1,5 +1,6 @@
 """Brokers whose metadata can be late, whose wall clocks can jump, and which can lose power. The controller is a separate process."""
 
+import json
 import os
 import shutil
 import struct
@@ -81,8 +82,8 @@ class MetadataRelay(FrameRelay):
 class ChangingCluster(Zones):
     """Its methods concern the only partition of one topic. A test that stops all replicas needs one more broker, which it can ask."""
 
-    def __init__(self, directory, count, fault_library, settings=None, metadata_lag_max_ms=600_000):
-        super().__init__(directory, "a" * count, SETTINGS | (settings or {}))
+    def __init__(self, directory, count, fault_library, settings=None, metadata_lag_max_ms=600_000, racks=None):
+        super().__init__(directory, racks or "a" * count, SETTINGS | (settings or {}))
         voter, address = self.voter.settings["controller.quorum.voters"].split("@")
         self.relay, self.paused = MetadataRelay(address), set()
         for node in (*self.nodes.values(), self.voter):
@@ -213,6 +214,13 @@ class ChangingCluster(Zones):
 
     def wait_for_syncs(self, *numbers):
         self.wait_for(lambda: not any(map(self.unsynced_segments, numbers)), f"brokers {numbers} have synced their records")
+
+    def wait_for_backup(self):
+        def is_complete():
+            (row,) = json.loads(self.apus("topic", "describe", TOPIC, "--json").stdout)[0]["partitions"]
+            return row.get("tiering", {}).get("uploadedEndOffset", -1) == row["endOffset"]
+
+        self.wait_for(is_complete, "the backup is complete")
 
     # Faults
 

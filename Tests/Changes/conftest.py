@@ -17,7 +17,7 @@ def pytest_runtest_makereport(item, call):
 @pytest.fixture(scope="session")
 def fault_library(tmp_path_factory):
     library = tmp_path_factory.mktemp("faults") / "faults.so"
-    sources = [ROOT / "Tests/Changes/wall_clock.c", ROOT / "Tests/Cluster/sync_trace.c"]
+    sources = [ROOT / "Tests/Changes/wall_clock.c", ROOT / "Tests/Changes/slow_load.c", ROOT / "Tests/Cluster/sync_trace.c"]
     subprocess.run([shutil.which("cc") or "clang", "-shared", "-fPIC", "-o", library, *sources], check=True)
     return library
 

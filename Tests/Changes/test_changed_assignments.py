@@ -3,7 +3,7 @@
 import pytest
 
 import single_requests as requests
-from changing_cluster import OLD
+from changing_cluster import NEW, OLD, happens_within
 
 
 def move_with_one_absent_target(brokers):
@@ -37,6 +37,21 @@ def test_a_cancellation_below_the_minimum_is_rejected(brokers):
     cluster.wait_for_isr(1, 4, 5)
     cluster.kill(1)
     cluster.expect_records(OLD)
+
+
+def test_the_only_copy_in_a_rack_stays_when_its_successor_is_unregistered(brokers):
+    cluster = brokers(5, racks="abbaa")
+    cluster.create_topic([1, 2, 3], {"min.insync.replicas": 2, "min.insync.racks": 2})
+    cluster.stop(3)
+    cluster.reassign(1, 4, 3)
+    cluster.wait_for_isr(1, 2, 4)
+    cluster.apus("cluster", "unregister", 3)
+    happens_within(2, lambda: not cluster.segments(2))
+    assert 2 in cluster.partition().isr_nodes
+    cluster.write(NEW)
+
+    cluster.kill(1, 4)
+    cluster.expect_records(OLD + NEW)
 
 
 @pytest.mark.long

@@ -23,22 +23,29 @@ def protected_for_two_hours(brokers, key):
     return cluster
 
 
+def has_deleted(segment):
+    try:
+        return segment.stat().st_size < 1_000
+    except FileNotFoundError:
+        return True
+
+
 def give_time_to_delete(cluster, number):
     first = cluster.segments(number)[0]
-
-    def has_deleted():
-        try:
-            return first.stat().st_size < 1_000
-        except FileNotFoundError:
-            return True
-
-    happens_within(2, has_deleted)
+    happens_within(2, lambda: has_deleted(first))
 
 
 def restart_follower_with(cluster, key, value):
     cluster.stop(FOLLOWER)
     cluster.nodes[FOLLOWER].settings[key] = value
     cluster.restart(FOLLOWER)
+
+
+def expect_follower_to_have_all_versions(cluster):
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.stop(LEADER)
+    assert cluster.wait_for_leader() == FOLLOWER
+    cluster.expect_records(VERSIONS)
 
 
 def expect_deletion_only_when_due(cluster, key):
@@ -140,11 +147,7 @@ def test_compaction_is_turned_off_while_a_follower_has_late_metadata_and_heartbe
     give_time_to_delete(cluster, FOLLOWER)
     cluster.release_heartbeats()
     cluster.deliver_metadata()
-
-    cluster.wait_for_isr(1, 2, 3)
-    cluster.stop(LEADER)
-    assert cluster.wait_for_leader() == FOLLOWER
-    cluster.expect_records(VERSIONS)
+    expect_follower_to_have_all_versions(cluster)
 
 
 @pytest.mark.long
@@ -180,6 +183,47 @@ def test_a_follower_with_a_shorter_default_keeps_what_its_leader_keeps(brokers, 
     cluster.stop(LEADER)
     assert cluster.wait_for_leader() == FOLLOWER
     cluster.expect_records(kept, ignored=["key:value"])
+
+
+@pytest.mark.parametrize("metadata", ["prompt", "late"])
+def test_an_idle_topic_becomes_compacted_beside_a_follower_with_a_shorter_lag(brokers, metadata):
+    key = "log.cleaner.min.compaction.lag.ms"
+    cluster = brokers(3, {key: 2 * HOUR_MS})
+    cluster.apus("broker", "config", FOLLOWER, "--set", f"{key}=0")
+    cluster.create_topic([1, 2, 3], SMALL_SEGMENTS, records=VERSIONS)
+    cluster.close_segment()
+    cluster.wait_for_heartbeats()
+    if metadata == "late":
+        cluster.delay_metadata(LEADER)
+    cluster.alter("cleanup.policy", "compact")
+    give_time_to_delete(cluster, FOLLOWER)
+    cluster.deliver_metadata()
+    cluster.apus("broker", "config", FOLLOWER, "--set", f"{key}={2 * HOUR_MS}")
+    cluster.wait_for_metadata()
+    expect_follower_to_have_all_versions(cluster)
+
+
+def test_only_the_leader_is_exempt_from_compaction_by_default(brokers):
+    cluster = brokers(3)
+    cluster.apus("broker", "config", LEADER, "--set", "log.cleanup.policy=delete")
+    cluster.configure("log.cleanup.policy=compact")
+    cluster.wait_for_metadata()
+    cluster.create_topic([1, 2, 3], SMALL_SEGMENTS, records=VERSIONS)
+    cluster.close_segment()
+    cluster.close_segment()
+    give_time_to_delete(cluster, FOLLOWER)
+    cluster.configure("log.cleanup.policy=delete")
+    cluster.wait_for_metadata()
+    expect_follower_to_have_all_versions(cluster)
+
+
+def test_a_follower_compacts_after_the_lag_of_an_idle_topic_is_lowered(brokers):
+    cluster = protected_for_two_hours(brokers, "min.compaction.lag.ms")
+    cluster.wait_for_heartbeats()
+    first = cluster.segments(FOLLOWER)[0]
+    cluster.alter("min.compaction.lag.ms", 0)
+    cluster.expect_records(VERSIONS[-1:])
+    cluster.wait_for(lambda: has_deleted(first), "the follower compacts")
 
 
 @pytest.mark.long_except("cleanup.policy-delete")

@@ -175,8 +175,8 @@ def test_the_flush_policy_becomes_fsync_after_a_power_loss(brokers, release):
     cluster = brokers(4)
     current = cluster.nodes[2].binary
     if release:
+        # A rollback. The earlier release does not update the list of unsynced topics that the current one keeps.
         cluster.stop(2)
-        (cluster.nodes[2].data / "apus-unsynced-topics").unlink()
         cluster.nodes[2].binary = os.environ[release]
         cluster.restart(2)
     create_topic_without_syncs(cluster)
@@ -320,6 +320,22 @@ def test_the_last_holder_is_unregistered_before_a_power_loss_is_known(brokers, r
     expect_election_to_wait_for(cluster, last=1, others=[2, 3], records=OLD + NEW)
 
 
+@pytest.mark.parametrize(("replicas", "target"), [([2, 1, 3], [2, 3, 4]), ([2, 3], [2, 3, 1, 4])], ids=["removing", "adding"])
+def test_a_holder_is_unregistered_before_the_leader_loses_power(brokers, replicas, target):
+    cluster = brokers(5)
+    create_topic_without_syncs(cluster, replicas)
+    cluster.stop(4)
+    cluster.reassign(*target)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.wait_for_syncs(1, 2, 3)
+    cluster.stop(3)
+    cluster.write(NEW)
+    cluster.stop(1)
+    cluster.apus("cluster", "unregister", 1)
+    cluster.lose_power(2)
+    expect_election_to_wait_for(cluster, last=1, others=[2, 3], records=OLD + NEW)
+
+
 @pytest.mark.long
 def test_the_last_holder_returns_empty_and_its_log_is_given_up(brokers):
     cluster = brokers(4)
@@ -351,3 +367,31 @@ def test_a_cancellation_does_not_drop_the_suspect_with_the_only_complete_log(bro
     code = requests.reassign(cluster.informed, None)
     expect_election_to_wait_for(cluster, last=3, others=[1, 2], records=OLD + NEW)
     assert code == "INVALID_REPLICA_ASSIGNMENT"
+
+
+def test_a_new_controller_waits_for_a_starting_replica(brokers, tmp_path):
+    cluster = brokers(4)
+    create_topic_without_syncs(cluster)
+    cluster.write(NEW)
+    cluster.stop(3)
+    cluster.lose_power(2)
+    cluster.lose_power(1)
+    loading = tmp_path / "loading"
+    loading.touch()
+    cluster.nodes[3].environment["SLOW_LOAD_FILE"] = str(loading)
+    cluster.nodes[3].spawn()
+    cluster.wait_for_heartbeats(3)
+    # Its next heartbeat arrives after the new controller's first comparison.
+    cluster.pause(3)
+    cluster.restart(1, 2)
+
+    assert cluster.voter.stop() == 0
+    cluster.voter.start()
+    cluster.wait_for_heartbeats(1, 2)
+    leader = cluster.elected_leader()
+    loading.unlink()
+    cluster.resume(3)
+    cluster.nodes[3].wait_until_ready()
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.expect_records(OLD + NEW)
+    assert leader is None

@@ -1,6 +1,5 @@
 """The backup of a compacted topic does not keep a deleted key whose tombstone was removed while the object store was down."""
 
-import json
 from contextlib import contextmanager
 
 import pytest
@@ -21,16 +20,8 @@ def cluster(brokers, tmp_path):
     # The whole compacted log fits into one segment.
     configs = {"cleanup.policy": "compact", "segment.bytes": 16_384, "min.cleanable.dirty.ratio": 0, "delete.retention.ms": HOUR_MS}
     cluster.create_topic([1], configs, records=["kept:value", "deleted:value"])
-    wait_for_backup(cluster)
+    cluster.wait_for_backup()
     return cluster
-
-
-def wait_for_backup(cluster):
-    def is_complete():
-        (row,) = json.loads(cluster.apus("topic", "describe", TOPIC, "--json").stdout)[0]["partitions"]
-        return row.get("tiering", {}).get("uploadedEndOffset", -1) == row["endOffset"]
-
-    cluster.wait_for(is_complete, "the backup is complete")
 
 
 @contextmanager
@@ -72,7 +63,7 @@ def delete_and_remove_tombstone(cluster):
 
 
 def expect_restore_without_the_deleted_key(cluster, directory):
-    wait_for_backup(cluster)
+    cluster.wait_for_backup()
     cluster.end()
     directory.mkdir()
     with Site(directory, 1, {}) as restored:
@@ -101,6 +92,6 @@ def test_the_topic_becomes_tiered(cluster):
         configs = ["cleanup.policy=delete", "remote.storage.enable=true", "local.retention.bytes=1"]
         cluster.apus("topic", "alter", TOPIC, *(f"--config={each}" for each in configs))
         cluster.wait_for_metadata()
-    wait_for_backup(cluster)
+    cluster.wait_for_backup()
     cluster.wait_for(lambda: int(cluster.segments(1)[0].stem) > 2, "local retention")
     cluster.expect_records(["kept:value"])

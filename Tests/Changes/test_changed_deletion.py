@@ -41,6 +41,15 @@ def restart_follower_with(cluster, key, value):
     cluster.restart(FOLLOWER)
 
 
+def restart_follower_in_the_same_epoch(cluster, end):
+    """`end` is "stop" or "kill"."""
+    cluster.wait_for_heartbeats()
+    getattr(cluster, end)(FOLLOWER)
+    cluster.restart(FOLLOWER)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.wait_for_heartbeats()
+
+
 def expect_follower_to_have_all_versions(cluster):
     cluster.wait_for_isr(1, 2, 3)
     cluster.stop(LEADER)
@@ -185,13 +194,16 @@ def test_a_follower_with_a_shorter_default_keeps_what_its_leader_keeps(brokers, 
     cluster.expect_records(kept, ignored=["key:value"])
 
 
-@pytest.mark.parametrize("metadata", ["prompt", "late"])
-def test_an_idle_topic_becomes_compacted_beside_a_follower_with_a_shorter_lag(brokers, metadata):
+@pytest.mark.parametrize(
+    ("metadata", "end"), [("prompt", None), ("late", None), ("late", "kill")], ids=["prompt", "late", "late after a restart"])
+def test_an_idle_topic_becomes_compacted_beside_a_follower_with_a_shorter_lag(brokers, metadata, end):
     key = "log.cleaner.min.compaction.lag.ms"
     cluster = brokers(3, {key: 2 * HOUR_MS})
     cluster.apus("broker", "config", FOLLOWER, "--set", f"{key}=0")
     cluster.create_topic([1, 2, 3], SMALL_SEGMENTS, records=VERSIONS)
     cluster.close_segment()
+    if end:
+        restart_follower_in_the_same_epoch(cluster, end)
     cluster.wait_for_heartbeats()
     if metadata == "late":
         cluster.delay_metadata(LEADER)
@@ -203,13 +215,16 @@ def test_an_idle_topic_becomes_compacted_beside_a_follower_with_a_shorter_lag(br
     expect_follower_to_have_all_versions(cluster)
 
 
-def test_only_the_leader_is_exempt_from_compaction_by_default(brokers):
+@pytest.mark.parametrize("end", [None, "stop", "kill"], ids=["running", "stopped", "killed"])
+def test_only_the_leader_is_exempt_from_compaction_by_default(brokers, end):
     cluster = brokers(3)
     cluster.apus("broker", "config", LEADER, "--set", "log.cleanup.policy=delete")
     cluster.configure("log.cleanup.policy=compact")
     cluster.wait_for_metadata()
     cluster.create_topic([1, 2, 3], SMALL_SEGMENTS, records=VERSIONS)
     cluster.close_segment()
+    if end:
+        restart_follower_in_the_same_epoch(cluster, end)
     cluster.close_segment()
     give_time_to_delete(cluster, FOLLOWER)
     cluster.configure("log.cleanup.policy=delete")

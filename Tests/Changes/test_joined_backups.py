@@ -3,38 +3,17 @@
 import pytest
 
 import single_requests as requests
-from changing_cluster import NEW, SMALL_SEGMENTS, happens_within
+from changing_cluster import NEW, happens_within
+from compacted_backups import COMPACTED, PADDING, compact_away, store_settings, write_padding
 from single_requests import TOPIC, Transaction
 
 pytestmark = pytest.mark.long
 
-COMPACTED = {"cleanup.policy": "compact", "delete.retention.ms": 100, **SMALL_SEGMENTS}
-# 30 KB that compaction keeps.
-PADDING = [f"padding-{number}:" + "p" * 1_500 for number in range(20)]
-
 
 @pytest.fixture
 def cluster(brokers, tmp_path):
-    store = {"remote.log.storage.system.enable": "true", "remote.storage.url": f"file://{tmp_path}/store"}
     expiration = {"producer.id.expiration.ms": 2_000, "producer.id.expiration.check.interval.ms": 500}
-    return brokers(3, store | expiration | {"remote.log.manager.task.interval.ms": 200, "remote.log.upload.interval.ms": 0})
-
-
-def write_padding(cluster):
-    for each in PADDING:
-        cluster.write([each])
-
-
-def compact_away(cluster, matches):
-    """Until the leader has removed the matching records. The backup is complete before each round, and afterwards."""
-
-    def is_removed():
-        cluster.wait_for_backup()
-        cluster.close_segment()
-        return happens_within(0.5, lambda: not any(matches(*each) for each in requests.stored_records(cluster.nodes[1])))
-
-    cluster.wait_for(is_removed, "the leader compacts")
-    cluster.wait_for_backup()
+    return brokers(3, store_settings(tmp_path / "store") | expiration)
 
 
 def has_dropped_segments(cluster):

@@ -1,0 +1,52 @@
+"""An AlterPartition request that arrives after its retry was rejected adds no replica that lacks committed records to the ISR."""
+
+import threading
+
+import pytest
+
+import single_requests as requests
+from changing_cluster import NEW, OLD, happens_within
+
+ALTER_PARTITION = 56
+
+pytestmark = pytest.mark.long
+
+
+class HeldProposals:
+    """Holds the first AlterPartition request until `first` is set, and the later ones until `later` is set."""
+
+    def __init__(self, relay):
+        self.count, self.first, self.later = 0, threading.Event(), threading.Event()
+        relay.pass_on = self.pass_on
+
+    def pass_on(self, request):
+        if int.from_bytes(request[4:6]) == ALTER_PARTITION:
+            self.count += 1
+            (self.first if self.count == 1 else self.later).wait()
+        return request
+
+
+def test_a_rejected_expansion_arrives_again(brokers, request):
+    cluster = brokers(4, {"broker.session.timeout.ms": 6_000})
+    cluster.create_topic([1, 2, 3], {"min.insync.replicas": 2})
+    cluster.stop(2)
+    proposals = HeldProposals(cluster.relay)
+    request.addfinalizer(proposals.first.set)
+    request.addfinalizer(proposals.later.set)
+    cluster.restart(2)
+    cluster.wait_for(lambda: proposals.count, "the leader proposes broker 2")
+    # Broker 2 keeps its broker epoch. The controller rejects the retry because it is fenced.
+    cluster.pause(2)
+    cluster.wait_until_fenced(2)
+    proposals.later.set()
+    cluster.write(NEW)
+
+    # The leader fails here, but the controller does not notice at once.
+    cluster.pause(1)
+    cluster.resume(2)
+    cluster.wait_for_all(lambda node: 2 in requests.unfenced_brokers(node), "broker 2 is unfenced")
+    proposals.first.set()
+    happens_within(1, lambda: 2 in cluster.partition().isr_nodes)
+    cluster.kill(1)
+    cluster.restart(1)
+    cluster.expect_records(OLD + NEW)

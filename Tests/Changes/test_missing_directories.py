@@ -1,0 +1,85 @@
+"""A broker runs once without the directory of a replica. No record is lost if that directory is put back."""
+
+import shutil
+from contextlib import contextmanager
+
+import pytest
+
+from changing_cluster import NEW, OLD, WITHOUT_SYNCS, happens_within
+from single_requests import TOPIC
+
+
+@contextmanager
+def running_without(cluster, number, directory):
+    """Starts a stopped broker without the directory. Afterwards, kills the broker and puts the directory back."""
+    away = directory.rename(cluster.nodes[number].data.with_name("away"))
+    cluster.restart(number)
+    cluster.wait_for_heartbeats(number)
+    yield
+    cluster.kill(number)
+    shutil.rmtree(directory, ignore_errors=True)
+    away.rename(directory)
+
+
+def run_without_partition_directory(cluster, number):
+    with running_without(cluster, number, cluster.nodes[number].data / f"{TOPIC}-0"):
+        assert cluster.leader_id() is None
+
+
+def test_the_last_leader_gets_its_partition_directory_back(brokers):
+    cluster = brokers(4)
+    cluster.create_topic([1, 2, 3], {"min.insync.replicas": 1})
+    cluster.stop(3, 2)
+    cluster.write(NEW)
+    cluster.stop(1)
+    run_without_partition_directory(cluster, 1)
+
+    cluster.restart(1, 2, 3)
+    cluster.expect_records(OLD + NEW)
+
+
+@pytest.mark.long
+def test_an_election_waits_for_an_eligible_replica_that_got_its_partition_directory_back(brokers):
+    cluster = brokers(4)
+    cluster.create_topic([2, 1, 3], WITHOUT_SYNCS)
+    cluster.wait_for_syncs(1, 2, 3)
+    cluster.stop(3)
+    cluster.write(NEW)
+    cluster.stop(1)
+    cluster.lose_power(2)
+    run_without_partition_directory(cluster, 1)
+    cluster.restart(1)
+    cluster.wait_for_heartbeats(1)
+    cluster.stop(1)
+
+    cluster.restart(2, 3)
+    happens_within(1.5, cluster.leader_id)
+    cluster.restart(1)
+    cluster.expect_records(OLD + NEW)
+
+
+@pytest.mark.long
+@pytest.mark.xfail(
+    strict=True, raises=AssertionError,
+    reason="A replica that starts without its disk leaves the ELR before it has copied anything, so its complete log becomes a stray.")
+def test_an_eligible_replica_starts_without_its_second_disk_while_the_leader_loses_power(brokers):
+    cluster = brokers(4)
+    node = cluster.nodes[1]
+    disk = node.data.with_name("second-disk")
+    cluster.stop(1)
+    node.settings["log.dirs"] = f"{node.data},{disk}"
+    cluster.restart(1)
+    cluster.create_topic([2, 1, 3], WITHOUT_SYNCS)
+    cluster.apus("broker", "move-replicas", 1, TOPIC, "--to", disk)
+    cluster.wait_for_syncs(2, 3)
+    cluster.stop(3)
+    cluster.write(NEW)
+    cluster.stop(1)
+    # Broker 2 loses power here, but the controller does not notice at once.
+    cluster.pause(2)
+    with running_without(cluster, 1, disk):
+        happens_within(15, lambda: not cluster.partition().eligible_leader_replicas)
+    cluster.lose_power(2)
+
+    cluster.restart(1, 2, 3)
+    cluster.expect_records(OLD + NEW)

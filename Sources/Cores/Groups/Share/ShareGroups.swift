@@ -20,6 +20,9 @@ struct ShareGroups<Token: Sendable>: Sendable {
 
   private var groups: [ExactName: ShareGroup] = [:]
   private var pending: [ExactName: Pending] = [:]
+  /// The last epochs of deleted groups. A leader may still have such a group's state, and would take the same epoch for the same state.
+  private var deletedEpochs: [ExactName: Int32] = [:]
+  private static var deletedCountMax: Int { 1_000 }
 
   func contains(_ id: String) -> Bool { !self.groups.isEmpty && self.groups[id] != nil }
 
@@ -31,14 +34,28 @@ struct ShareGroups<Token: Sendable>: Sendable {
 
   mutating func replay(_ record: ShareGroupRecord, of id: String) {
     if !record.isTombstone, self.groups[id] == nil { self.groups[id] = ShareGroup(id: id) }
+    if record == .epoch(nil) { self.noteDeletion(of: id) }
     self.groups[id]?.replay(record)
     if record == .epoch(nil) { self.groups[id] = nil }
   }
 
   /// Deletes the group's records at once.
   mutating func remove(_ id: String, _ desk: inout GroupDesk<Token>) {
+    self.noteDeletion(of: id)
     self.groups[id]?.delete(&desk)
     self.groups[id] = nil
+  }
+
+  private mutating func noteDeletion(of id: String) {
+    guard let epoch = self.groups[id]?.epoch, epoch < 1 << 29 else { return }
+    if self.deletedEpochs.count >= Self.deletedCountMax { self.deletedEpochs = [:] }
+    self.deletedEpochs[id] = epoch
+  }
+
+  private func newGroup(_ id: String) -> ShareGroup {
+    var group: ShareGroup = ShareGroup(id: id)
+    if let epoch = self.deletedEpochs[id] { group.replay(.epoch(epoch)) }
+    return group
   }
 
   mutating func extendSessions(_ desk: inout GroupDesk<Token>) {
@@ -96,9 +113,10 @@ struct ShareGroups<Token: Sendable>: Sendable {
     _ offsets: [TopicIDPartition: QueueProgress], _ names: [KafkaUUID: String], of id: String, _ token: Token,
     _ desk: inout GroupDesk<Token>
   ) {
+    if self.groups[id] == nil { self.groups[id] = self.newGroup(id) }
     // A new state epoch fences the leaders that still have the old state.
     let epoch: Int32 = (self.groups[id]?.epoch ?? 0) + 1
-    self.groups[ExactName(id), default: ShareGroup(id: id)].write(.epoch(epoch), &desk)
+    self.groups[id]?.write(.epoch(epoch), &desk)
     self.initialize(offsets.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }, names, of: id, .request(token), &desk)
   }
 
@@ -130,6 +148,7 @@ struct ShareGroups<Token: Sendable>: Sendable {
     try request.validate(group: id)
     if request.epoch != 0 { _ = try self.group(id) }
     guard case .subscription = self.pending[id]?.purpose ?? .subscription else { throw Self.busy }
+    if self.groups[id] == nil { self.groups[id] = self.newGroup(id) }
     var response: ConsumerHeartbeatAnswer = try self.groups[ExactName(id), default: ShareGroup(id: id)].heartbeat(request, &desk)
     guard request.epoch >= 0, let missing = self.groups[id]?.uninitialized, !missing.isEmpty else { return response }
     if self.pending[id] == nil {

@@ -200,6 +200,23 @@ extension LeaderMachine {
     effects.append(.propose(proposal))
   }
 
+  /// A copy of a rejected expansion can arrive at any time, and the controller accepts it while the partition epoch is the same. So this
+  /// proposes the present ISR, which raises that epoch. The rejected replicas count until then.
+  private mutating func outdateProposal(_ now: Instant, into effects: inout [Effect]) {
+    // The high watermark has to move before they are proposed again.
+    for index in self.followers.indices where self.followers[index].isProposed && !self.followers[index].isInSync {
+      self.followers[index].refusedUntil = max(self.followers[index].refusedUntil ?? now, now + self.settings.proposalLifetime)
+    }
+    let members: [NodeID] = self.assignedReplicas.filter { node in
+      node == self.node || self.followers.contains { $0.node == node && $0.isInSync }
+    }
+    let proposal: InSyncProposal = InSyncProposal(
+      leaderEpoch: self.epoch, partitionEpoch: self.partitionEpoch, inSyncReplicas: members.map { InSyncReplica($0, .unknown) })
+    self.pending = PendingProposal(proposal: proposal, state: .sent, attempts: 1)
+    effects.append(.trace(.proposed(proposal, .unanswered)))
+    effects.append(.propose(proposal))
+  }
+
   mutating func dropProposal() {
     self.pending = nil
     for index in self.followers.indices { self.followers[index].isProposed = false }
@@ -216,6 +233,11 @@ extension LeaderMachine {
     case .accepted:
       guard answer.leaderEpoch == self.epoch, answer.partitionEpoch >= self.partitionEpoch else {
         return effects.append(.trace(.staleAnswer(basis: answer.basis)))
+      }
+      // Kafka and earlier releases write no record for an ISR that stays the same.
+      if answer.partitionEpoch == self.partitionEpoch {
+        self.dropProposal()
+        return self.advanceHighWatermark(now, lease, into: &effects)
       }
       // The controller may have raised a minimum, and so keep an ELR beside an ISR that this leader would commit with. That takes a
       // shrink, or an ISR that is too small already. The metadata log delivers the new minimum before the new ISR.
@@ -317,6 +339,7 @@ extension LeaderMachine {
       effects.append(.propose(pending.proposal))
       return
     case .refused:
+      if self.followers.contains(where: { $0.isProposed && !$0.isInSync }) { return self.outdateProposal(now, into: &effects) }
       self.dropProposal()
       self.advanceHighWatermark(now, lease, into: &effects)
     case .sent, .awaitingMetadata: return

@@ -32,6 +32,12 @@ import Testing
     }
   }
 
+  @Test func anUnchangedISRRaisesThePartitionEpoch() throws {
+    var cluster = try Cluster()
+    #expect(try cluster.harness.alter(cluster.id, [1, 2, 3]) == .none)
+    #expect(cluster.partition.partitionEpoch == PartitionEpoch(1) && cluster.partition.inSyncReplicas == nodes(1, 2, 3))
+  }
+
   @Test func shrinkAndExpand() throws {
     var cluster = try Cluster()
     #expect(try cluster.harness.alter(cluster.id, [1, 2]) == .none)

@@ -261,14 +261,17 @@ struct InSyncReplicasTests {
     #expect(leader.fetch(2, 5) == [.highWatermarkAdvanced(to: Offset(5))])
   }
 
-  @Test("A refusal of one copy of several does not end the others: the replica counts until they cannot be under way any more")
-  func lateCopies() {
+  @Test("A refusal of one copy of several leaves the replica counted until the controller has outdated the others", arguments: [10, 11])
+  func lateCopies(version: Int32) {
     var leader = LeaderHarness(inSync: [1])
     _ = leader.fetch(2, 0)
     _ = leader.does(.appended(endOffset: Offset(5)))
     #expect(leader.does(refused(.ineligibleReplica, sendCount: 2)) == [])
     #expect(leader.passWithTimer(.milliseconds(1900)) == [])
-    #expect(leader.passWithTimer(.milliseconds(200)) == [.highWatermarkAdvanced(to: Offset(5))])
+    #expect(proposed(leader.passWithTimer(.milliseconds(200))) == [1] && leader.machine.highWatermark == .zero)
+    // Kafka's controller keeps the partition epoch.
+    _ = leader.does(accepted(basis: 10, version: version, inSync: [1]))
+    #expect(leader.machine.highWatermark == Offset(5))
   }
 
   @Test("A refused replica is proposed again after a while, or when its standing changes")

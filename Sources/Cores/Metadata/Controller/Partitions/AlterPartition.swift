@@ -53,8 +53,8 @@ public struct AlterPartition: ControllerRequest {
       do throws(ApiError) {
         if changed.contains(partition.id) { throw ApiError(.invalidUpdateVersion, "The partition is changed twice in one request.") }
         let image = try self.alter(partition, state, &planner, &records)
-        if image.1 { changed.insert(partition.id) }
-        results.append(PartitionResult(id: partition.id, outcome: .success(image.0)))
+        changed.insert(partition.id)
+        results.append(PartitionResult(id: partition.id, outcome: .success(image)))
       } catch {
         // A reassignment that this completes may have brought another leader: then there is an error and a record.
         if error.code == .newLeaderElected { changed.insert(partition.id) }
@@ -66,7 +66,7 @@ public struct AlterPartition: ControllerRequest {
 
   private func alter(
     _ request: Partition, _ state: ControllerMachine, _ planner: inout PartitionPlanner, _ records: inout [MetadataChange]
-  ) throws(ApiError) -> (PartitionImage, Bool) {
+  ) throws(ApiError) -> PartitionImage {
     if state.image.topic(request.id.topicID) == nil { throw ApiError(.unknownTopicId) }
     guard let partition = state.image.partition(request.id) else { throw ApiError(.unknownTopicOrPartition) }
     let recoveryState = try self.validate(request, partition, state)
@@ -87,14 +87,17 @@ public struct AlterPartition: ControllerRequest {
     }
     plan.inSyncReplicas = members
     plan.leaderRecoveryState = recoveryState
-    guard let change = plan.change() else { return (partition, false) }
+    // Even without a change, the partition epoch rises. A leader relies on that to outdate the copies of an earlier request.
+    var unchanged: PartitionChange = PartitionChange()
+    (unchanged.inSyncReplicas, unchanged.reason) = (members, reason)
+    let change: PartitionChange = plan.change() ?? unchanged
     records.append(.partitionChange(request.id, change))
     var changed = partition
     changed.apply(change)
     if let leader = change.leader, leader != self.nodeID {
       throw ApiError(.newLeaderElected, "The change completed a reassignment, and broker \(leader) is the new leader.")
     }
-    return (changed, true)
+    return changed
   }
 
   /// In Kafka's order, which decides what a leader is told that is wrong in several ways.

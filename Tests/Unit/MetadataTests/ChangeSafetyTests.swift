@@ -233,6 +233,18 @@ struct ChangeSafetyTests {
     #expect(cluster.partition.leader == (isMoved ? NodeID(1) : .none))
   }
 
+  @Test(arguments: [false, true]) func aLogThatIsPutBackIsCompared(isFound: Bool) throws {
+    var cluster = try Cluster(minInSync: 1)
+    try cluster.fence(3, 2, 1)
+    let epoch = cluster.harness.image.broker(NodeID(1))!.epoch
+    let back = AssignReplicasToDirectories.Assignment(cluster.id, MachineHarness.directory(1), movedFrom: isFound ? .lostDirectory : nil)
+    for each in [.init(cluster.id, .lostDirectory), back] {
+      try cluster.harness.run(AssignReplicasToDirectories(nodeID: NodeID(1), epoch: epoch, [each]))
+    }
+    for node in Int32(1)...3 { try cluster.harness.unfence(node) }
+    #expect(cluster.compare([1: [0: 7], 2: [0: 5], 3: [0: 5]]) == (isFound ? 1 : -1))
+  }
+
   @Test func aCancellationKeepsASuspectOfAnOfflinePartition() throws {
     var cluster = try Cluster(replicas: [1, 2])
     #expect(try cluster.reassign([1, 2, 3, 4]) == nil)

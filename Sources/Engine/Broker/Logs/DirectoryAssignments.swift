@@ -41,6 +41,7 @@ final class DirectoryAssignments: Sendable {
     if self.environment.makes(.hidesReplicaDirectories) { return }
     let mustBegin = self.state.withLock { state in
       state.wanted[partition] = directory
+      if directory == .lostDirectory { state.moves[partition] = nil }
       return !state.isUnderWay && !state.isClosed && !exchange(&state.isScheduled, with: true)
     }
     // Behind what else comes in this turn, so that it goes out together.

@@ -44,6 +44,9 @@ final class MissingReplicas: Sendable {
           log = former != nil || absent != nil ? .lost : .new
         }
         let verdict = MissingReplicaRule.verdict(on: partition, of: nodeID, directories: ids, log: log, in: image)
+        if assigned == .lostDirectory, log == .found {
+          self.assignments.noteMove(of: TopicIDPartition(topic.id, name.partition), from: assigned, to: self.directories.home(of: name).id)
+        }
         if verdict == .open { continue }
         if verdict == .reportLost { self.assignments.tell(TopicIDPartition(topic.id, name.partition), isIn: .lostDirectory) }
         let home = log == .found ? self.directories.home(of: name).path : nil

@@ -6,7 +6,7 @@ public struct AssignReplicasToDirectories: ControllerRequest {
   public struct Assignment: Sendable, Hashable {
     public var partition: TopicIDPartition
     public var directory: KafkaUUID
-    /// The directory from which the whole log was moved. It may have failed since.
+    /// The directory from which the whole log was moved. It may have failed since. The lost directory for a log that was found again.
     public var movedFrom: KafkaUUID?
     public init(_ partition: TopicIDPartition, _ directory: KafkaUUID, movedFrom: KafkaUUID? = nil) {
       (self.partition, self.directory, self.movedFrom) = (partition, directory, movedFrom)
@@ -80,6 +80,10 @@ public struct AssignReplicasToDirectories: ControllerRequest {
     let isVouchedFor = plan.partition.hasLeader && plan.partition.inSyncReplicas.contains(self.nodeID)
     if isReplaced, !isVouchedFor, plan.partition.assignedReplicas != [self.nodeID] {
       plan.emptiedReplica = self.nodeID
+      plan.inSyncReplicas.removeAll { $0 == self.nodeID }
+    } else if former == .lostDirectory, assignment.movedFrom == former, !isVouchedFor, plan.partition.assignedReplicas != [self.nodeID] {
+      // A missing log was put back. It may be an old copy.
+      plan.uncleanReplica = self.nodeID
       plan.inSyncReplicas.removeAll { $0 == self.nodeID }
     }
     return plan.change()

@@ -63,6 +63,12 @@ final class SimSubnet: Sendable {
 
   func address(of owner: NodeID) -> Address { self.addresses.withLock { $0[owner] } ?? Address() }
 
+  /// `look` can miss a fencing that is over within milliseconds.
+  func noteFenced(_ broker: NodeID) {
+    // The same in any order.
+    self.addresses.withLock { for owner in Array($0.keys) { $0[owner]?.moving.remove(broker) } }
+  }
+
   /// Checks a committed image, unless a later one is known.
   func look(at image: MetadataImage, session: Duration) {
     guard self.newest.withLock({ exchange(&$0, with: max($0, image.offset)) }) <= image.offset else { return }

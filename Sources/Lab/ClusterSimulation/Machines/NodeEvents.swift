@@ -93,6 +93,7 @@ struct NodeEvents: BrokerEvents {
       if let id = leader.node { self.node.quorumCheck.leads(id, in: leader.epoch.rawValue) }
     case .brokerFenced(let id, let epoch, cause: .sessionEnded), .brokerFenced(let id, let epoch, cause: .processDead):
       self.node.board.count(.fenced)
+      self.node.settings.subnet?.noteFenced(id)
       // A refusal passes for a death. `SimConsumer` and `Audit` check that such a leader stops within its lease.
       if case .brokerFenced(_, _, cause: .processDead) = event, self.node.settings.disturbances.wasRefused(id, at: self.node.world.now) {
         return self.node.board.count(.fencedAlive)

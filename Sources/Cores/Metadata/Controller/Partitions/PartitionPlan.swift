@@ -143,7 +143,7 @@ struct PartitionPlan {
     let awaited = self.removingReplicas.count > self.addingReplicas.count ? target : self.addingReplicas
     // A replica that has left the ISR and the ELR can still have the only other copy.
     let isEnough =
-      self.removingReplicas.isEmpty || self.isMutated(.completesBelowMinimum)
+      self.removingReplicas.isEmpty || (self.isMutated(.completesBelowMinimum) && self.holders.allSatisfy(inSync.contains))
       || (inSync.count >= min(self.minInSyncReplicas, target.count) && self.racks.span(inSync) >= self.racks.span(self.assignedReplicas))
     let isDone = self.isMutated(.reassignmentEndsEarly) || (isEnough && awaited.allSatisfy { inSync.contains($0) })
     guard !target.isEmpty, !inSync.isEmpty, isDone else { return false }

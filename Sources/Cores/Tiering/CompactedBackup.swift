@@ -43,7 +43,8 @@ struct CompactedBackup: Sendable {
       // If the commit fails, the manifest is read again, and this value is replaced.
       (self.pass, self.needsWholeLog, self.diverged) = (nil, false, [])
       var next: RemoteManifest = manifest
-      if !self.isIncremental || stored.isEmpty { next.removedTombstonesEnd = min(log.removedTombstonesEnd, end) }
+      let isWhole: Bool = !self.isIncremental || stored.isEmpty || stored.endOffset <= log.lineage.start
+      if isWhole { next.removedTombstonesEnd = min(log.removedTombstonesEnd, end) }
       return .commit(next)
     }
     // Each local segment takes at least one block of an upload.

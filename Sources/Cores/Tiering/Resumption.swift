@@ -17,6 +17,11 @@ struct Resumption: Sendable {
   /// Compaction can have removed the last records of a segment, so the log's end does not tell.
   private var downloadedEnd: Offset?
 
+  /// Every record of the backup could be read.
+  private var isVerified: Bool = false
+  /// A download may have replaced local records, so the log must not lead without the rest.
+  private(set) var replacesLog: Bool = false
+
   init(epoch: LeaderEpoch) { self.epoch = epoch }
 
   func next(_ stored: RemoteManifest, _ log: LocalLog, markerID: () -> UploadID, mutant: TieringMutant?) -> Step {
@@ -42,6 +47,7 @@ struct Resumption: Sendable {
     let common: Offset = stored.matchingEnd(of: log.lineage)
     let start: Offset =
       common < max(log.lineage.end, stored.removedTombstonesEnd) ? stored.startOffset : max(stored.startOffset, common)
+    if start < log.lineage.end, !isEmpty, !self.isVerified { return .request(.verify(stored)) }
     return .request(.download(stored, from: self.downloadedEnd ?? start, self.epoch))
   }
 
@@ -64,6 +70,10 @@ struct Resumption: Sendable {
 
   /// The indexes say how each transaction ended, and the source may end those that are open at the cut in another way.
   mutating func noteProducers(_ producers: ProducerTable, at end: Offset) { self.cut = producers.firstOpenTransactionOffset ?? end }
+
+  mutating func noteVerified() { self.isVerified = true }
+
+  mutating func noteDownloadBegins() { self.replacesLog = self.isVerified }
 
   mutating func noteDownload(upTo end: Offset?) { self.downloadedEnd = end }
 }

@@ -52,6 +52,8 @@ public struct TieringMachine: Sendable {
     case findProducers(RemoteManifest)
     /// Upload a segment with the markers of the transactions that are open at the end.
     case uploadMarkers(RemoteManifest, UploadID)
+    /// Read all records, before a download replaces local ones.
+    case verify(RemoteManifest)
     /// Replace the local records from this offset on with the rest of the segment that holds it.
     case download(RemoteManifest, from: Offset, LeaderEpoch)
     /// Replace the log with one that continues after these records, and lead.
@@ -252,7 +254,8 @@ public struct TieringMachine: Sendable {
   private func leadsWithoutStore(_ log: LocalLog) -> Bool {
     guard let uploads = log.config.uploads else { return true }
     let needsStore: Bool = log.config.backup != nil ? log.restoreSource != nil : log.lineage.end == .zero || log.truncationOffset != nil
-    return !uploads.copies && self.fault != nil && !needsStore
+    let isPartial: Bool = self.resumption?.epoch == log.role.epoch && self.resumption?.replacesLog == true
+    return !uploads.copies && self.fault != nil && !needsStore && !isPartial
   }
 
   private mutating func resume(_ stored: RemoteManifest, _ log: LocalLog, _ epoch: LeaderEpoch) -> Request {
@@ -261,7 +264,9 @@ public struct TieringMachine: Sendable {
     let resumption: Resumption = self.resumption.flatMap { $0.epoch == epoch ? $0 : nil } ?? Resumption(epoch: epoch)
     self.resumption = resumption
     switch resumption.next(stored, log, markerID: { self.newID(epoch) }, mutant: self.mutant) {
-    case .request(let request): return request
+    case .request(let request):
+      if case .download = request { self.resumption?.noteDownloadBegins() }
+      return request
     case .commit(let manifest): return self.commit(manifest, epoch)
     }
   }
@@ -375,6 +380,7 @@ public struct TieringMachine: Sendable {
     case (.findProducers(let scanned), .foundProducers(let producers)):
       self.resumption?.noteProducers(producers, at: scanned.endOffset)
       if scanned == self.manifest { self.manifest?.append([], epochs: LeaderEpochCache(), producers: producers) }
+    case (.verify, .done): self.resumption?.noteVerified()
     case (.download(let stored, let offset, _), .done): self.resumption?.noteDownload(upTo: stored.segment(holding: offset)?.endOffset)
     case (.auditSources(let stored), .audited(let missing)): self.noteMissing(missing, of: stored)
     case (.commit(let next, _), .done): self.committed(next, log, &effects)
@@ -465,7 +471,7 @@ public struct TieringMachine: Sendable {
       self.hasCleanupFailed = false
       if self.backoff > .seconds(5) { self.backup?.abandonPass() }
     case .download: self.resumption?.noteDownload(upTo: nil)
-    case .load, .loadSource, .compare, .findProducers, .uploadMarkers, .resume, .lead: break
+    case .load, .loadSource, .compare, .findProducers, .uploadMarkers, .verify, .resume, .lead: break
     }
     self.sweeps = SweepSchedule()
     self.backOff(fault, &effects)

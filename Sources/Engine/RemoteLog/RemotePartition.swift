@@ -177,6 +177,7 @@ public final class RemotePartition: Sendable {
     case .findProducers(let manifest): RemoteTail(SegmentStream(manifest: manifest, partition: self), done: self.conclude).findProducers()
     case .uploadMarkers(let manifest, let id):
       RemoteTail(SegmentStream(manifest: manifest, partition: self), done: self.conclude).uploadMarkers(id)
+    case .verify(let manifest): SegmentDownload.verify(SegmentStream(manifest: manifest, partition: self), done: self.conclude)
     case .download(let manifest, let start, let epoch):
       SegmentDownload(SegmentStream(manifest: manifest, partition: self), from: start, into: self.replica, epoch: epoch).start(
         self.conclude)

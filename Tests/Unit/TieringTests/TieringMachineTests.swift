@@ -175,7 +175,7 @@ private struct Replica {
     case .resume, .lead: self.log.role = .follower
     case .auditSources: return .audited([])
     case .findProducers: return .foundProducers(ProducerTable())
-    case .uploadMarkers, .download: Issue.record("\(request) was not expected")
+    case .uploadMarkers, .verify, .download: Issue.record("\(request) was not expected")
     }
     return .done
   }
@@ -355,9 +355,16 @@ private struct Replica {
     var stored = try #require(store.manifest)
     stored.removedTombstonesEnd = Offset(removedEnd)
     stored.producers = ProducerTable()
-    let step = Resumption(epoch: LeaderEpoch(2)).next(stored, successor.log, markerID: { stored.revision }, mutant: nil)
-    let request: TieringMachine.Request? = if case .request(let request) = step { request } else { nil }
-    #expect(request == .download(stored, from: Offset(start), LeaderEpoch(2)))
+    var resumption = Resumption(epoch: LeaderEpoch(2))
+    func request() -> TieringMachine.Request? {
+      let step = resumption.next(stored, successor.log, markerID: { stored.revision }, mutant: nil)
+      return if case .request(let request) = step { request } else { nil }
+    }
+    if start < end {
+      #expect(request() == .verify(stored))
+      resumption.noteVerified()
+    }
+    #expect(request() == .download(stored, from: Offset(start), LeaderEpoch(2)))
   }
 
   @Test func aGapIsReportedAndNothingIsWritten() {

@@ -33,12 +33,24 @@ final class SegmentDownload: Sendable {
     }
   }
 
+  /// Reads the backup from `start` on, and keeps nothing.
+  static func verify(_ stream: SegmentStream, from start: Offset? = nil, done: @escaping Bucket.Completion<TieringMachine.Input>) {
+    let start: Offset = start ?? stream.manifest.startOffset
+    guard let segment = stream.manifest.segment(holding: start) else { return done(.success(.done)) }
+    stream.read(segment, from: start) { _ throws(TieringFault) in
+    } done: { result in
+      if case .failure(let fault) = result { done(.failure(fault)) } else { Self.verify(stream, from: segment.endOffset, done: done) }
+    }
+  }
+
   private func append(_ batches: ByteBuffer) throws(TieringFault) {
     var (start, end, place): (Offset, Offset, Int) = (self.position.withLock { $0 }, .zero, 0)
     while let header = batches.batchHeader(at: place) {
       (start, end, place) = (min(start, header.baseOffset), header.nextOffset, place + header.totalByteCount)
     }
-    try self.replica.resume(.append(batches, from: start, logStart: self.stream.manifest.startOffset), epoch: self.epoch)
+    let manifest: RemoteManifest = self.stream.manifest
+    try self.replica.resume(
+      .append(batches, from: start, logStart: manifest.startOffset, removedTombstonesEnd: manifest.removedTombstonesEnd), epoch: self.epoch)
     self.position.withLock { $0 = end }
   }
 

@@ -167,11 +167,14 @@ struct PartitionTiering: Sendable {
     case .restart(let summary, let producers):
       try log.restart(after: summary, producers: producers.map(ProducerSnapshot.encode), now: now)
       inputs.append(FollowerLogWriter.skipped(log))
-    case .append(let batches, let offset, let start):
+    case .append(let batches, let offset, let start, let removedEnd):
       try cut(at: offset)
       if log.logEndOffset < offset, offset <= start {
         try log.truncateFully(to: offset, now: now)
         inputs.append(.restarted(at: offset))
+      }
+      if removedEnd > .zero, log.noteRemovedTombstones(below: removedEnd) {
+        try self.partition.surroundings.directory.store.writeCheckpoints()
       }
       // Also after a failure between two segments.
       defer { inputs.append(.appended(endOffset: log.logEndOffset, lastEpoch: Partition.lastEpoch(log))) }

@@ -13,7 +13,7 @@ public struct CompactionDelays: Hashable, Sendable {
   }
 }
 
-/// What a leader tells its followers about its own compaction: in its first responses, and after each change.
+/// What a leader tells its followers about its own compaction. Every response has it, and a change makes a response due.
 public enum CompactionNotice: Hashable, Sendable {
   case off
   case on(CompactionDelays)

@@ -161,12 +161,6 @@ extension LeaderMachine {
       || self.followers[index].sentLogStartOffset < self.log.logStartOffset
   }
 
-  /// Nil if the follower has been told. A compacted log repeats it, in case that response was lost.
-  public func compactionNotice(for node: NodeID) -> CompactionNotice? {
-    let isOwed: Bool = self.settings.compaction != .off || self.followers.contains { $0.node == node && $0.sentLogStartOffset == .unknown }
-    return isOwed ? self.settings.compaction : nil
-  }
-
   /// Whether the follower lacks only a newer high watermark, for which no producer and no DeleteRecords request waits.
   public func mayDelayOffsets(to node: NodeID) -> Bool {
     guard let index = self.index(of: node) else { return false }

@@ -213,13 +213,12 @@ struct ChangingSettingsTests {
 
   @Test func anIdleFollowerIsToldOfEachChangeOfCompaction() {
     var leader = Self.leader(nil, inSync: [1, 2])
-    #expect(leader.machine.compactionNotice(for: NodeID(2)) == .off)
     _ = leader.does(.followerAnswered(NodeID(2)))
-    #expect(leader.machine.compactionNotice(for: NodeID(2)) == nil && !leader.machine.owesOffsets(to: NodeID(2)))
+    #expect(!leader.machine.owesOffsets(to: NodeID(2)))
     var settings = leader.machine.settings
     settings.compaction = .on(CompactionDelays(minLag: .zero, deleteRetention: .zero))
     _ = leader.does(.settingsChanged(settings))
-    #expect(leader.machine.compactionNotice(for: NodeID(2)) == settings.compaction && leader.machine.owesOffsets(to: NodeID(2)))
+    #expect(leader.machine.owesOffsets(to: NodeID(2)))
   }
 
   @Test func aLogIsBeingCopiedWhileAFollowerOutsideTheISRFetches() {

@@ -162,7 +162,7 @@ final class FetchResponder: Sendable {
     }
     if let range = read.readRange { (data.readOffset, data.readEndOffset) = (range.lowerBound.rawValue, range.upperBound.rawValue) }
     data.mustSync = read.mustSync
-    if case .off? = read.compactionNotice { data.deleteRetentionMs = -2 }
+    if case .off? = read.compactionNotice { data.isUncompacted = true }
     if case .on(let delays)? = read.compactionNotice {
       (data.minCompactionLagMs, data.deleteRetentionMs) = (delays.minLag.wholeMilliseconds, delays.deleteRetention.wholeMilliseconds)
     }

@@ -55,7 +55,7 @@ struct FollowerLogWriter: Sendable {
       position: position, error: data.errorCode, highWatermark: Offset(data.highWatermark), logStartOffset: Offset(data.logStartOffset))
     if data.readOffset >= 0 { answer.readEndOffset = Offset(data.readEndOffset) }
     answer.mustSync = data.mustSync
-    if data.deleteRetentionMs == -2 { answer.compactionNotice = .off }
+    if data.isUncompacted { answer.compactionNotice = .off }
     if data.deleteRetentionMs >= 0 {
       answer.compactionNotice = .on(
         CompactionDelays(minLag: .milliseconds(data.minCompactionLagMs), deleteRetention: .milliseconds(data.deleteRetentionMs)))

@@ -190,7 +190,7 @@ struct PartitionReader: Sendable {
         if !Self.isExpected(error), Self.isNews(error, &state) { failure = error }
         return FetchRead(self.readErrorCode(error))
       }
-      read.compactionNotice = state.replica.leader.compactionNotice(for: replica.node)
+      read.compactionNotice = state.replica.leader.settings.compaction
       read.mustSync = fetch.syncedOffset != nil && state.replica.leader.awaitsSync(of: replica.node)
       if state.replica.leader.mayLackCommitted(replica.node, endingAt: start), let marks = state.log.compactionMarks {
         read.compaction = CompactionMarks(removedTombstonesEnd: marks.removedTombstonesEnd, removalCount: marks.removalCount)

@@ -168,15 +168,17 @@ def test_the_minimum_is_raised_while_the_leader_has_late_metadata(brokers):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("release", [None, "FOURTH_RELEASE_BINARY"], ids=["current", "upgraded"])
-def test_the_flush_policy_becomes_fsync_after_a_power_loss(brokers, release):
+@pytest.mark.parametrize(
+    "release, ending", [(None, None), ("FOURTH_RELEASE_BINARY", "stop"), ("FOURTH_RELEASE_BINARY", "kill")],
+    ids=["current", "upgraded", "rolled-back-after-a-crash"])
+def test_the_flush_policy_becomes_fsync_after_a_power_loss(brokers, release, ending):
     if release and release not in os.environ:
         pytest.skip(f"{release} is not set")
     cluster = brokers(4)
     current = cluster.nodes[2].binary
     if release:
         # A rollback. The earlier release does not update the list of unsynced topics that the current one keeps.
-        cluster.stop(2)
+        getattr(cluster, ending)(2)
         cluster.nodes[2].binary = os.environ[release]
         cluster.restart(2)
     create_topic_without_syncs(cluster)

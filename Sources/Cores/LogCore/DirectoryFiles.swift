@@ -133,7 +133,12 @@ public enum LogDirectoryFile {
 
   /// The text of `.apus_synced` where records may be durable only in the write-ahead log. A release that cannot replay that log finds no
   /// epoch in it, and so does not claim after a crash that its replicas are complete.
-  public static func text(writeAheadEpoch: BrokerEpoch) -> String { #"{"version":1,"writeAheadEpoch":\#(writeAheadEpoch)}"# }
+  public static func text(writeAheadEpoch: BrokerEpoch) -> String {
+    #"{"version":1,"writeAheadEpoch":\#(writeAheadEpoch),"listsUnsynced":true}"#
+  }
+
+  /// Whether the broker that wrote this text of `.apus_synced` kept `unsyncedTopics` up to date.
+  public static func listsUnsynced(_ text: String) -> Bool { text.firstRange(ofText: #""listsUnsynced""#) != nil }
 
   /// Whether a broker without a write-ahead log wrote this text of `.apus_synced`.
   public static func isWithoutWriteAhead(_ text: String) -> Bool { text.firstRange(ofText: #""brokerEpoch""#) != nil }

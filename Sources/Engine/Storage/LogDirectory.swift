@@ -18,6 +18,8 @@ public final class LogDirectory: Sendable {
   public let cleanShutdownBrokerEpoch: BrokerEpoch?
   /// What the last `noteSynced` said: whatever the broker vouched for since it registered with that epoch is here, however it stopped.
   public let syncedBrokerEpoch: BrokerEpoch?
+  /// False if the last broker here was of an earlier release, which did not update `apus-unsynced-topics`.
+  public let wasListingUnsynced: Bool
   public let files: OpenFileCache
   public let writeAhead: WriteAheadLog
   /// What was repaired or passed over while opening.
@@ -147,6 +149,7 @@ public final class LogDirectory: Sendable {
     self.disk = disk
     self.metaProperties = metaProperties
     self.wasClosedCleanly = marker != nil
+    self.wasListingUnsynced = synced.map(LogDirectoryFile.listsUnsynced) ?? true
     self.cleanShutdownBrokerEpoch = marker.flatMap { LogDirectoryFile.brokerEpoch(of: $0) }
     self.syncedBrokerEpoch = replay.isDamaged ? nil : synced.flatMap { LogDirectoryFile.brokerEpoch(of: $0) }
     self.files = files

@@ -65,15 +65,15 @@ final class UnsyncedTopics: Sendable {
 
   private static func read(in store: LogDirectory, of node: NodeContext, quorum: RaftDriver) -> (topics: [KafkaUUID]?, isStored: Bool) {
     do {
-      guard let text: String = try SmallFile.readText(store.path + "/" + LogDirectoryFile.unsyncedTopics, on: node.environment.disk) else {
-        // An earlier release kept no list.
-        var history: FlushPolicyHistory = FlushPolicyHistory(of: node.config.nodeID)
-        if !store.wasClosedCleanly { try StoredMetadata(quorum).read { history.note($0) } }
-        return (history.unsyncedTopics, false)
-      }
-      let lines: [Substring] = text.split(whereSeparator: \.isNewline)
-      let topics: [KafkaUUID] = lines.compactMap { KafkaUUID(String($0)) }
-      return (topics.count == lines.count ? topics : nil, true)
+      let text: String? = try SmallFile.readText(store.path + "/" + LogDirectoryFile.unsyncedTopics, on: node.environment.disk)
+      let lines: [Substring] = text?.split(whereSeparator: \.isNewline) ?? []
+      let listed: [KafkaUUID] = lines.compactMap { KafkaUUID(String($0)) }
+      guard listed.count == lines.count else { return (nil, true) }
+      if text != nil, store.wasListingUnsynced { return (listed, true) }
+      // An earlier release kept no list. If there is one, it is from before a downgrade.
+      var history: FlushPolicyHistory = FlushPolicyHistory(of: node.config.nodeID)
+      if !store.wasClosedCleanly { try StoredMetadata(quorum).read { history.note($0) } }
+      return (history.unsyncedTopics.map { listed + $0.filter { !listed.contains($0) } }, false)
     } catch { return (nil, true) }
   }
 

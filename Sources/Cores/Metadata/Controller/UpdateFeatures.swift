@@ -155,9 +155,10 @@ public struct UpdateFeatures: RetriableRequest {
       if !lastKnown.isEmpty { change.lastKnownEligibleLeaderReplicas = [] }
       if !partition.unconfirmedReplicas.isEmpty { change.unconfirmedReplicas = [] }
       if partition.inSyncReplicas.isEmpty { change.inSyncReplicas = eligible.isEmpty ? lastKnown : eligible }
-      // The last known leader left the ELR because it may have lost records.
-      let suspects: [NodeID] = partition.suspectReplicas + lastKnown.filter { !partition.suspectReplicas.contains($0) }
-      if partition.inSyncReplicas.isEmpty, eligible.isEmpty, partition.assignedReplicas.count > 1, suspects != partition.suspectReplicas {
+      // The last known leader left the ELR because it may have lost records. An unconfirmed log still has to be compared.
+      let doubted: [NodeID] = eligible.isEmpty ? lastKnown : partition.unconfirmedReplicas
+      let suspects: [NodeID] = partition.suspectReplicas + doubted.filter { !partition.suspectReplicas.contains($0) }
+      if partition.inSyncReplicas.isEmpty, partition.assignedReplicas.count > 1, suspects != partition.suspectReplicas {
         change.suspectReplicas = suspects
       }
       return .partitionChange(id, change)

@@ -113,6 +113,9 @@ REGRESSIONS = [
     (9337812, "--nodes 3 --seconds 24 --faults all --load recovery"),
     # A controller whose clock had jumped ahead removed a valid delegation token.
     (9338323, "--nodes 3 --seconds 75 --faults all --load mixed --conditions changes,telemetry,tokens"),
+    # The checker missed a fencing of an address's heir that lasted 20 ms.
+    (9340256,
+     "--nodes 3 --seconds 75 --faults all --load varied --conditions floating-addresses,mistakes,new-addresses,tiered-storage,tokens"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = [

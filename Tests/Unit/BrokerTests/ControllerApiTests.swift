@@ -163,12 +163,13 @@ import Wire
         brokerId: 1, brokerEpoch: self.brokerEpoch, topics: [.init(topicId: topic, partitions: partitions)])
       return try self.node.ask(request, from: self.control).topics[0].partitions.map(\.errorCode)
     }
-    for _ in 0..<3 {
-      #expect(try ask(change(0), change(1, epoch: -1), change(2, inSync: [1, 77])) == [.none, .invalidUpdateVersion, .invalidRequest])
+    for epoch in 0..<3 as Range<Int32> {
+      let errors = try ask(change(0, epoch: epoch), change(1, epoch: -1), change(2, inSync: [1, 77]))
+      #expect(errors == [.none, .invalidUpdateVersion, .invalidRequest])
     }
     #expect(self.refusals().map(\.2) == [.invalidRequest] && self.refusals(ordinary: true).map(\.2) == [.invalidUpdateVersion])
     // After a time in which all was well it is news again.
-    #expect(try ask(change(0)) == [ErrorCode.none] && ask(change(2, inSync: [1, 77])) == [.invalidRequest])
+    #expect(try ask(change(0, epoch: 3)) == [ErrorCode.none] && ask(change(2, inSync: [1, 77])) == [.invalidRequest])
     #expect(self.refusals().count == 2)
   }
 

@@ -48,10 +48,12 @@ import Testing
     #expect(try cluster.harness.alter(cluster.id, [1, 2, 3]) == .none)
     #expect(cluster.partition.inSyncReplicas == nodes(1, 2, 3) && cluster.partition.reason == .isrExpand)
     #expect(cluster.partition.eligibleLeaderReplicas == [])
-    // The same again changes nothing.
-    let count = cluster.harness.log.count
+    // The same again changes only the partition epoch.
+    var expected = cluster.partition
     #expect(try cluster.harness.alter(cluster.id, [1, 2, 3]) == .none)
-    #expect(cluster.harness.log.count == count)
+    #expect(cluster.partition.partitionEpoch.rawValue == expected.partitionEpoch.rawValue + 1)
+    (expected.partitionEpoch, expected.reason) = (cluster.partition.partitionEpoch, cluster.partition.reason)
+    #expect(cluster.partition == expected)
   }
 
   @Test func theAnswerIsThePartitionAsItWillBe() throws {

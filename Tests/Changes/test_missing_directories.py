@@ -59,9 +59,6 @@ def test_an_election_waits_for_an_eligible_replica_that_got_its_partition_direct
 
 
 @pytest.mark.long
-@pytest.mark.xfail(
-    strict=True, raises=AssertionError,
-    reason="A replica that starts without its disk leaves the ELR before it has copied anything, so its complete log becomes a stray.")
 def test_an_eligible_replica_starts_without_its_second_disk_while_the_leader_loses_power(brokers):
     cluster = brokers(4)
     node = cluster.nodes[1]
@@ -78,7 +75,7 @@ def test_an_eligible_replica_starts_without_its_second_disk_while_the_leader_los
     # Broker 2 loses power here, but the controller does not notice at once.
     cluster.pause(2)
     with running_without(cluster, 1, disk):
-        happens_within(15, lambda: not cluster.partition().eligible_leader_replicas)
+        happens_within(5, lambda: not cluster.partition().eligible_leader_replicas)
     cluster.lose_power(2)
 
     cluster.restart(1, 2, 3)

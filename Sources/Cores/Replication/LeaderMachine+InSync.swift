@@ -212,9 +212,22 @@ extension LeaderMachine {
     }
     let proposal: InSyncProposal = InSyncProposal(
       leaderEpoch: self.epoch, partitionEpoch: self.partitionEpoch, inSyncReplicas: members.map { InSyncReplica($0, .unknown) })
-    self.pending = PendingProposal(proposal: proposal, state: .sent, attempts: 1)
+    // The expansion was the first attempt, so a rejection of this one settles nothing either.
+    self.pending = PendingProposal(proposal: proposal, state: .sent, attempts: 2)
     effects.append(.trace(.proposed(proposal, .unanswered)))
     effects.append(.propose(proposal))
+  }
+
+  /// The replicas that the pending proposal would add.
+  public var joiningReplicas: [NodeID] { self.followers.filter { $0.isProposed && !$0.isInSync }.map(\.node) }
+
+  /// Takes over an expansion that an earlier machine has proposed in this partition epoch, and outdates it. Comes before `began`.
+  public mutating func inheritProposal(adding nodes: [NodeID], now: Instant) {
+    for index in self.followers.indices { self.followers[index].isProposed = nodes.contains(self.followers[index].node) }
+    guard !self.joiningReplicas.isEmpty else { return self.dropProposal() }
+    let members: [InSyncReplica] = (self.inSyncReplicas + self.joiningReplicas).map { InSyncReplica($0, .unknown) }
+    let proposal: InSyncProposal = InSyncProposal(leaderEpoch: self.epoch, partitionEpoch: self.partitionEpoch, inSyncReplicas: members)
+    self.pending = PendingProposal(proposal: proposal, state: .refused(until: now), attempts: 2)
   }
 
   mutating func dropProposal() {

@@ -274,6 +274,18 @@ struct InSyncReplicasTests {
     #expect(leader.machine.highWatermark == Offset(5))
   }
 
+  @Test("A leader that has reopened its log counts the replica that it had proposed, until the partition epoch rises")
+  func inheritedProposal() {
+    var leader = LeaderHarness(inSync: [1])
+    leader.machine.inheritProposal(adding: [NodeID(2)], now: leader.now)
+    _ = leader.does(.appended(endOffset: Offset(5)))
+    #expect(proposed(leader.passWithTimer(.milliseconds(1))) == [1])
+    _ = leader.does(refused(.ineligibleReplica))
+    #expect(proposed(leader.passWithTimer(.seconds(3))) == [1] && leader.machine.highWatermark == .zero)
+    _ = leader.does(accepted(basis: 10, version: 11, inSync: [1]))
+    #expect(leader.machine.highWatermark == Offset(5))
+  }
+
   @Test("A refused replica is proposed again after a while, or when its standing changes")
   func refusal() {
     var leader = LeaderHarness(inSync: [1])

@@ -56,6 +56,9 @@ extension Partition {
         node: self.node, registration: registration, settings: state.settings.leader, log: state.positions(highWatermark: highWatermark),
         standings: standings(), now: self.environment.now())
       Self.injectMutant(into: &leader, self.environment)
+      if let ending = state.replica.predecessor, ending.partitionEpoch == registration.partitionEpoch {
+        leader.inheritProposal(adding: ending.proposedReplicas, now: self.environment.now())
+      }
       state.replica.becomeLeader(leader)
     case .leader:
       self.handle(Machine.Input.registrationChanged(registration), &state, &effects)

@@ -19,9 +19,10 @@ final class MissingReplicas: Sendable {
   private let node: NodeContext
   private let directories: ServedDirectories
   private let assignments: DirectoryAssignments
+  private let refills: ReplicaRefills
 
-  init(node: NodeContext, directories: ServedDirectories, assignments: DirectoryAssignments) {
-    (self.node, self.directories, self.assignments) = (node, directories, assignments)
+  init(node: NodeContext, directories: ServedDirectories, assignments: DirectoryAssignments, refills: ReplicaRefills) {
+    (self.node, self.directories, self.assignments, self.refills) = (node, directories, assignments, refills)
   }
 
   /// The replicas to keep offline. Blocks.
@@ -47,7 +48,8 @@ final class MissingReplicas: Sendable {
         if assigned == .lostDirectory, log == .found {
           self.assignments.noteMove(of: TopicIDPartition(topic.id, name.partition), from: assigned, to: self.directories.home(of: name).id)
         }
-        if verdict == .open { continue }
+        if verdict == .refill { self.refills.expect(TopicIDPartition(topic.id, name.partition)) }
+        if verdict == .open || verdict == .refill { continue }
         if verdict == .reportLost { self.assignments.tell(TopicIDPartition(topic.id, name.partition), isIn: .lostDirectory) }
         let home = log == .found ? self.directories.home(of: name).path : nil
         held[name] = HeldReplica(log: log, reason: self.reason(name, assigned, former: former, absent: absent), foundIn: home)
@@ -59,7 +61,8 @@ final class MissingReplicas: Sendable {
 
   /// Whether the replica has to be held if its log turns out to lack records.
   func mustBeComplete(_ partition: PartitionImage, in image: MetadataImage) -> Bool {
-    !self.node.environment.makes(.recreatesMissingReplicas) && !self.mayOpen(HeldReplica(log: .lost, reason: ""), partition, in: image)
+    if self.node.environment.makes(.recreatesMissingReplicas) { return false }
+    return ![.open, .refill].contains(self.verdict(on: partition, log: .lost, in: image))
   }
 
   /// Holds a replica whose log was found, but lacks records. Nil for any other error.
@@ -70,10 +73,16 @@ final class MissingReplicas: Sendable {
     return HeldReplica(log: .lost, reason: error.description, foundIn: end > .zero ? self.directories.home(of: name).path : nil)
   }
 
-  /// Whether a replica that was held may be opened now.
-  func mayOpen(_ replica: HeldReplica, _ partition: PartitionImage, in image: MetadataImage) -> Bool {
-    let ids = self.directories.ids
-    return MissingReplicaRule.verdict(on: partition, of: self.node.config.nodeID, directories: ids, log: replica.log, in: image) == .open
+  /// Whether a replica that was held may be opened now. If so, the caller has to open it.
+  func release(_ replica: HeldReplica, _ key: TopicIDPartition, in image: MetadataImage) -> Bool {
+    guard let partition = image.partition(key) else { return false }
+    let verdict: MissingReplicaRule.Verdict = self.verdict(on: partition, log: replica.log, in: image)
+    if verdict == .refill { self.refills.expect(key) }
+    return verdict == .open || verdict == .refill
+  }
+
+  private func verdict(on partition: PartitionImage, log: MissingReplicaRule.Log, in image: MetadataImage) -> MissingReplicaRule.Verdict {
+    MissingReplicaRule.verdict(on: partition, of: self.node.config.nodeID, directories: self.directories.ids, log: log, in: image)
   }
 
   private func reason(

@@ -9,6 +9,8 @@ struct PartitionEnding: Sendable {
   var partitionEpoch: PartitionEpoch
   /// Until when the controller may yet commit an ISR that was proposed.
   var proposalEnd: Instant?
+  /// The replicas that it would add. A late copy of the proposal can add them until the partition epoch rises.
+  var proposedReplicas: [NodeID] = []
 }
 
 /// When partitions that could not be opened are tried again.
@@ -46,14 +48,14 @@ final class OfflineRetries: Sendable {
     self.state.withLock { state in
       guard let (ending, isAwaited) = state.endings[partition] else { return nil }
       let rest = ending.proposalEnd.map { $0 - now } ?? .zero
-      if rest <= .zero, partitionEpoch >= ending.partitionEpoch {
-        state.endings[partition] = nil
-        return nil
-      }
+      if rest <= .zero, partitionEpoch >= ending.partitionEpoch { return nil }
       state.endings[partition]!.isAwaited = true
       return isAwaited ? .zero : max(rest, Self.metadataInterval)
     }
   }
+
+  /// For the partition that has taken the place of the closed one.
+  func take(_ partition: TopicIDPartition) -> PartitionEnding? { self.state.withLock { $0.endings.removeValue(forKey: partition)?.ending } }
 
   func askedAgain(_ partition: TopicIDPartition) { self.state.withLock { $0.endings[partition]?.isAwaited = false } }
 

@@ -384,6 +384,7 @@ final class ReplicaManager: Sendable {
     case .success(let partition):
       // As the metadata is now.
       if hosted.config != config { partition.configure(self.topicSettings.settings(hosted.config)) }
+      if let ending = self.offlineRetries.take(partition.key) { partition.state.withLock { $0.replica.succeed(ending) } }
       self.factory.assignRole(partition, image, catalog.image)
       self.tellStandings(of: image.assignedReplicas, catalog.image, [partition])
       slot = .hosted(partition)
@@ -401,7 +402,7 @@ final class ReplicaManager: Sendable {
   /// Opens the held replicas that another replica can refill now.
   func refillHeldReplicas() {
     guard self.cache.catalog.hasOfflinePartitions else { return }
-    _ = self.release { _, replica, partition, image in self.missing.mayOpen(replica, partition, in: image) }
+    _ = self.release { _, replica, key, image in self.missing.release(replica, key, in: image) }
   }
 
   /// Opens these held replicas with the log that was found, or an empty one. `done` receives those that were held.
@@ -409,7 +410,7 @@ final class ReplicaManager: Sendable {
     self.node.environment.submit(to: .partitions) { done(self.release { name, _, _, _ in partitions.contains(name) }) }
   }
 
-  private func release(where isChosen: (TopicPartition, HeldReplica, PartitionImage, MetadataImage) -> Bool) -> [TopicPartition] {
+  private func release(where isChosen: (TopicPartition, HeldReplica, TopicIDPartition, MetadataImage) -> Bool) -> [TopicPartition] {
     let released = self.changing.withLock { _ -> [(topicID: KafkaUUID, name: TopicPartition)] in
       let catalog = self.cache.catalog
       var (released, topics, isAnyLeft): ([(topicID: KafkaUUID, name: TopicPartition)], [HostedTopic], Bool) = ([], [], false)
@@ -418,7 +419,7 @@ final class ReplicaManager: Sendable {
         let countBefore = released.count
         for (id, replica) in topic.heldReplicas {
           let name = TopicPartition(topic.name, id)
-          guard let partition = catalog.image.topic(topic.id)?[id], isChosen(name, replica, partition, catalog.image) else {
+          guard isChosen(name, replica, TopicIDPartition(topic.id, id), catalog.image) else {
             isAnyLeft = true
             continue
           }

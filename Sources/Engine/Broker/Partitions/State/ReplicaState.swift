@@ -31,6 +31,8 @@ struct ReplicaState<Token: Equatable & Sendable>: Sendable {
   private(set) var isClosing: Bool = false
   /// Set once the replica's service has ended.
   private(set) var ending: PartitionEnding?
+  /// How the replica ended whose log this one has reopened.
+  private(set) var predecessor: PartitionEnding?
   /// The controller counted the replica as in sync when it last told it to follow.
   private(set) var isInSync: Bool = false
   /// The controller counts all replicas as in sync.
@@ -82,6 +84,9 @@ struct ReplicaState<Token: Equatable & Sendable>: Sendable {
     (self.role, self.leader, self.pendingCut) = (.leader, leader, nil)
   }
 
+  /// Comes before the replica's first role.
+  mutating func succeed(_ ending: PartitionEnding) { self.predecessor = ending }
+
   mutating func becomeFollower(_ follower: FollowerMachine) {
     invariant(self.role == .leader && self.leader.resignation != nil, "only a leader that has resigned becomes a follower")
     (self.role, self.following) = (.follower, follower)
@@ -102,7 +107,8 @@ struct ReplicaState<Token: Equatable & Sendable>: Sendable {
   mutating func end(proposalLifetime: Duration, now: @autoclosure () -> Instant) {
     self.pendingCut = nil
     let proposalEnd = self.leader.hasProposed ? now() + proposalLifetime : self.ending?.proposalEnd
-    self.ending = PartitionEnding(partitionEpoch: self.leader.partitionEpoch, proposalEnd: proposalEnd)
+    let proposed: [NodeID] = self.leader.hasProposed ? self.leader.joiningReplicas : self.ending?.proposedReplicas ?? []
+    self.ending = PartitionEnding(partitionEpoch: self.leader.partitionEpoch, proposalEnd: proposalEnd, proposedReplicas: proposed)
   }
 
   // MARK: The machines

@@ -121,8 +121,10 @@ extension GroupMachine {
         return FetchedOffset(partition: partition, error: .unstableOffsetCommit)
       }
       guard let offset = offsets?[topic, partition] else { return FetchedOffset(partition: partition) }
-      // Those of a deleted topic go only when the log can be written to.
-      if let id = self.desk.topics[topic]?.id, offset.isStray(from: id, wasDeleted: false) { return FetchedOffset(partition: partition) }
+      // Those of a deleted topic go only when the log can be written to. Other brokers may have a new topic of that name already.
+      let id: KafkaUUID? = self.desk.topics[topic]?.id
+      let isKnown: Bool = id != nil || self.desk.topics[GroupRecord.topic] != nil
+      if isKnown, offset.isStray(from: id, wasDeleted: false) { return FetchedOffset(partition: partition) }
       return FetchedOffset(partition: partition, offset: offset.offset, leaderEpoch: offset.leaderEpoch, metadata: offset.metadata)
     }
     let topics = request.topics ?? (offsets?.all ?? []).map { TopicOffsets(topic: $0.topic, partitions: $0.partitions.map(\.partition)) }

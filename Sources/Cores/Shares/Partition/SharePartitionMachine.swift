@@ -59,7 +59,8 @@ public struct SharePartitionMachine: Sendable {
   private var settings: DeliverySettings
   /// Nil until the stored state has been read.
   private var records: InFlightRecords?
-  private var stored: (stateEpoch: Int32, startOffset: Offset) = (0, .unknown)
+  /// What the coordinator has returned or confirmed.
+  private var stored: ShareState = ShareState()
   private var needsRead: Bool = true
   private var call: Call?
   /// Acknowledgements that the next write confirms.
@@ -161,10 +162,10 @@ public struct SharePartitionMachine: Sendable {
     self.stateSetback = nil
     switch (call, result) {
     case (.write(let update, let tokens), .success):
-      self.stored.startOffset = update.startOffset
+      self.stored.merge(update)
       effects += tokens.map { .respond($0, nil) }
     case (_, .success(let state)):
-      if self.records != nil, self.stored == (state.stateEpoch, state.startOffset) { return }
+      if self.records != nil, state.continues(self.stored) { return }
       self.failWaiting(ApiError(.invalidRecordState, "The group's offsets were reset."), &effects)
       self.records = nil
       guard state.startOffset == .unknown else { return self.load(state, start: state.startOffset) }
@@ -184,7 +185,7 @@ public struct SharePartitionMachine: Sendable {
   }
 
   private mutating func load(_ state: ShareState, start: Offset) {
-    self.stored = (state.stateEpoch, state.startOffset)
+    self.stored = state
     self.records = InFlightRecords(state, start: start, settings: self.settings, mutant: self.mutant)
   }
 

@@ -98,6 +98,13 @@ public struct ShareState: Equatable, Sendable {
     self.deliveries.remove(before: offset)
   }
 
+  /// Whether it has all of an earlier state, and the same start. A group that was deleted and created again can have the same epoch.
+  func continues(_ earlier: ShareState) -> Bool {
+    var merged: ShareState = self
+    for batch in earlier.batches { merged.add(batch) }
+    return self.stateEpoch == earlier.stateEpoch && self.startOffset == earlier.startOffset && merged.batches == self.batches
+  }
+
   mutating func merge(_ update: ShareState) {
     self.leaderEpoch = max(self.leaderEpoch, update.leaderEpoch)
     self.advance(to: update.startOffset)

@@ -9,7 +9,8 @@ final class DeferredElection: Sendable {
     (self.registration, self.standings) = (registration, standings)
   }
 
+  /// A replica's broker can register only after the election.
   func updated(_ standing: BrokerStanding) -> DeferredElection {
-    DeferredElection(self.registration, self.standings.map { $0.node == standing.node ? standing : $0 })
+    DeferredElection(self.registration, self.standings.filter { $0.node != standing.node } + [standing])
   }
 }

@@ -133,7 +133,9 @@ public struct AlterPartition: ControllerRequest {
     if recoveryState == .recovering && partition.leaderRecoveryState == .recovered {
       throw ApiError(.invalidRequest, "The leader recovery state cannot change from RECOVERED to RECOVERING.")
     }
-    for member in request.inSyncReplicas {
+    // A leader that only outdates an earlier request has to succeed, even while a member is being fenced.
+    let isUnchanged: Bool = Set(members) == Set(partition.inSyncReplicas) && request.inSyncReplicas.allSatisfy { $0.epoch == .unknown }
+    for member in request.inSyncReplicas where !isUnchanged {
       try self.checkEligible(member, state)
       if partition.inSyncReplicas.contains(member.nodeID) { continue }
       if !state.image.hasOnline(partition.directory(of: member.nodeID), member.nodeID) {

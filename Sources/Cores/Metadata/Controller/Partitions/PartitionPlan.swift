@@ -100,6 +100,10 @@ struct PartitionPlan {
     self.inSyncReplicas.removeAll { !self.assignedReplicas.contains($0) }
     self.planSuspects()
     self.followFeatureSwitch()
+    // A member that is back without its disk could otherwise count with a new log, while the controller still credits the old one.
+    if !self.partition.hasLeader, self.inSyncReplicas.contains(where: self.isClean) {
+      self.inSyncReplicas = self.inSyncReplicas.filter(self.acceptable)
+    }
     self.planEligible()
     let planned = self.inSyncReplicas
     let leader = self.elect(&change)

@@ -116,6 +116,15 @@ REGRESSIONS = [
     # The checker missed a fencing of an address's heir that lasted 20 ms.
     (9340256,
      "--nodes 3 --seconds 75 --faults all --load varied --conditions floating-addresses,mistakes,new-addresses,tiered-storage,tokens"),
+    # A replica whose broker registered while the leader waited for the object store never joined the ISR.
+    (9341073,
+     "--seconds 30 --roles separate --faults all --load varied --conditions changes,retention,share-groups,tiered-storage,tokens"),
+    # A coordinator that could not write returned a deleted topic's offset for the next topic of that name.
+    (9341186, "--nodes 3 --seconds 30 --roles separate --faults all --load varied --conditions changes,racks,retention,telemetry,tokens"),
+    # A log that retention had emptied waited for the store after a clean restart, long after an unclean election.
+    (9341706, "--nodes 1 --seconds 30 --faults all --load varied --conditions log-dirs,retention,telemetry,tiered-storage"),
+    (9341831,
+     "--nodes 1 --seconds 26 --faults all --load varied --conditions log-dirs,mirror,retention,share-groups,tiered-storage,tokens"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = [

@@ -16,6 +16,8 @@ public enum LogFileName {
   public static let partitionMetadata = "partition.metadata"
   /// Makes the next opening empty the log. What a crash leaves of a compacted log would otherwise pass for its intact beginning.
   public static let emptyingMarker: String = "apus-emptying"
+  /// A download of the backup is replacing the log.
+  public static let downloadMarker: String = "apus-downloading"
   /// In a stray or a deleted log: a later log has had its name, so the checkpoints of that name are not this one's.
   public static let replacedMarker: String = "apus-replaced"
   /// Added to a segment's file that is to be removed after a while.

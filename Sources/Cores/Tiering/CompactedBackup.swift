@@ -24,6 +24,8 @@ struct CompactedBackup: Sendable {
   private var diverged: [RemoteSegment] = []
   /// The pass adds to the stored records.
   private var isIncremental: Bool = false
+  /// `LocalLog.removalCount` when the pass began.
+  private var removalCount: Int64 = 0
 
   init(epoch: LeaderEpoch, _ stored: RemoteManifest, _ log: LocalLog, mutant: TieringMutant?) {
     self.mutant = mutant
@@ -35,7 +37,7 @@ struct CompactedBackup: Sendable {
   /// - Parameter dueEnd: see `UploadSchedule`.
   mutating func next(_ stored: RemoteManifest, _ log: LocalLog, dueEnd: Offset) -> Step? {
     // A round that began before the pass can still remove tombstones.
-    if self.isIncremental, self.missesTombstones(stored, log) { self.pass = nil }
+    if log.removalCount != self.removalCount || self.isIncremental && self.missesTombstones(stored, log) { self.pass = nil }
     if log.config.uploads?.copies != true { self.pass = nil } else if self.pass == nil { self.begin(stored, log, dueEnd: dueEnd) }
     self.pass?.manifest.advanceStart(to: log.lineage.start)
     guard let (manifest, end, _) = self.pass else { return nil }
@@ -54,8 +56,9 @@ struct CompactedBackup: Sendable {
 
   private mutating func begin(_ stored: RemoteManifest, _ log: LocalLog, dueEnd: Offset) {
     let (end, stable): (Offset, Offset) = (max(stored.endOffset, log.lineage.start), log.lastStableOffset)
-    // A new leader may not know yet what is committed.
-    guard stable >= min(stored.matchingEnd(of: log.lineage), log.lineage.end) else { return }
+    // A new leader may not know yet what is committed. Below `compactedEnd`, a key can have neither its old value nor its new one.
+    guard stable >= min(stored.matchingEnd(of: log.lineage), log.lineage.end), stable >= log.compactedEnd else { return }
+    self.removalCount = log.removalCount
     let size: Int64 = log.byteCount(below: log.lineage.end)
     let isBloated: Bool = stored.segments.reduce(0) { $0 + $1.byteCount } > 2 * size + (64 << 10)
     let isScattered: Bool = stored.segmentCount > 256 + log.segments.count + Int(size >> 20)

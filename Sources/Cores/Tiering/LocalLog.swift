@@ -56,6 +56,12 @@ public struct LocalLog: Hashable, Sendable {
   public var configConfirmedAt: Instant = .distantFuture
   /// Compaction has removed tombstones or markers below this offset.
   public var removedTombstonesEnd: Offset = .zero
+  /// Rises whenever it removes more.
+  public var removalCount: Int64 = 0
+  /// The records below may have replaced earlier values of their keys.
+  public var compactedEnd: Offset = .zero
+  /// A download has cut the log, and has not ended.
+  public var isPartial: Bool = false
   /// A resync removes the records from here on.
   public var truncationOffset: Offset?
 

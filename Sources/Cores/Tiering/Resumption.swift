@@ -19,8 +19,6 @@ struct Resumption: Sendable {
 
   /// Every record of the backup could be read.
   private var isVerified: Bool = false
-  /// A download may have replaced local records, so the log must not lead without the rest.
-  private(set) var replacesLog: Bool = false
 
   init(epoch: LeaderEpoch) { self.epoch = epoch }
 
@@ -38,7 +36,7 @@ struct Resumption: Sendable {
         return .request(.uploadMarkers(stored, markerID()))
       }
     }
-    guard log.config.backup != nil, !stored.isEmpty else {
+    guard log.config.backup != nil || log.isPartial, !stored.isEmpty else {
       // After an unclean election, running producers are far ahead of the sequences that the store has.
       let producers: ProducerTable? = log.isCopy || log.restoreSource != nil ? stored.producers : nil
       return .request(.resume(stored.summary, producers, self.epoch))
@@ -72,8 +70,6 @@ struct Resumption: Sendable {
   mutating func noteProducers(_ producers: ProducerTable, at end: Offset) { self.cut = producers.firstOpenTransactionOffset ?? end }
 
   mutating func noteVerified() { self.isVerified = true }
-
-  mutating func noteDownloadBegins() { self.replacesLog = self.isVerified }
 
   mutating func noteDownload(upTo end: Offset?) { self.downloadedEnd = end }
 }

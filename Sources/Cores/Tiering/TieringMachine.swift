@@ -221,13 +221,16 @@ public struct TieringMachine: Sendable {
     }
     if log.role == .resuming(epoch), self.leadsWithoutStore(log) { return .lead(epoch, truncatingTo: log.truncationOffset) }
     // A resuming replica does not compare what it downloads.
-    if self.loadedEpoch == epoch, log.role == .leader(epoch) || !self.hasClaimed, let next = self.comparison(log, &effects) { return next }
+    let compares: Bool = log.role == .leader(epoch) || !self.hasClaimed && !log.isPartial
+    if self.loadedEpoch == epoch, compares, let next = self.comparison(log, &effects) { return next }
     guard self.loadedEpoch == epoch, let stored = self.manifest else { return .load }
     if stored.generation < self.generation { self.hasClaimed = false }
     guard stored.revision.epoch <= epoch || stored.generation < log.generation else {
       throw TieringFault(.conflict, "the manifest was written in leader epoch \(stored.revision.epoch), and this leader has epoch \(epoch)")
     }
-    if log.role == .resuming(epoch) { return mayWrite ? self.resume(stored, log, epoch) : nil }
+    // The topic may have stopped being backed up during the download.
+    let isOnlyReading: Bool = log.isPartial && log.config.uploads == nil
+    if log.role == .resuming(epoch) { return mayWrite || isOnlyReading ? self.resume(stored, log, epoch) : nil }
     if self.uploadsInPasses(log) { return mayWrite && !self.mutant.is(.skipsCompactedBackup) ? self.backUp(stored, log, epoch) : nil }
 
     if log.config.deletesRemoteLog, log.configOffset == nil { return nil }
@@ -252,21 +255,19 @@ public struct TieringMachine: Sendable {
 
   /// `remote.log.copy.disable` is the operator's way out when an unclean election waits for a store that is down.
   private func leadsWithoutStore(_ log: LocalLog) -> Bool {
+    if log.isPartial { return false }
     guard let uploads = log.config.uploads else { return true }
     let needsStore: Bool = log.config.backup != nil ? log.restoreSource != nil : log.lineage.end == .zero || log.truncationOffset != nil
-    let isPartial: Bool = self.resumption?.epoch == log.role.epoch && self.resumption?.replacesLog == true
-    return !uploads.copies && self.fault != nil && !needsStore && !isPartial
+    return !uploads.copies && self.fault != nil && !needsStore
   }
 
   private mutating func resume(_ stored: RemoteManifest, _ log: LocalLog, _ epoch: LeaderEpoch) -> Request {
     if !self.isStored, log.lineage.end == .zero, let source = log.restoreSource { return .loadSource(source) }
-    if !self.hasClaimed { return self.commit(stored, epoch) }
+    if !self.hasClaimed, log.config.uploads != nil { return self.commit(stored, epoch) }
     let resumption: Resumption = self.resumption.flatMap { $0.epoch == epoch ? $0 : nil } ?? Resumption(epoch: epoch)
     self.resumption = resumption
     switch resumption.next(stored, log, markerID: { self.newID(epoch) }, mutant: self.mutant) {
-    case .request(let request):
-      if case .download = request { self.resumption?.noteDownloadBegins() }
-      return request
+    case .request(let request): return request
     case .commit(let manifest): return self.commit(manifest, epoch)
     }
   }

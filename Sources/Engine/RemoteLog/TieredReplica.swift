@@ -26,7 +26,7 @@ public protocol TieredReplica: Sendable {
 /// What a resuming replica does to its log.
 public enum LogResumption: Sendable {
   /// Replaces what it has from the first of these batches on. It goes on resuming.
-  case append(ByteBuffer, from: Offset, logStart: Offset, removedTombstonesEnd: Offset)
+  case append(ByteBuffer, from: Offset, backup: Range<Offset>, removedTombstonesEnd: Offset)
   /// Replaces the log with one that continues after the remote records, and leads.
   case restart(RemoteLogSummary, ProducerTable?)
   case lead(truncatingTo: Offset?)

@@ -88,6 +88,10 @@ extension PartitionLog {
     if files.hasRemoteSummary || config.tiering != nil {
       try log.openRemotePart(hasFile: files.hasRemoteSummary, storedEpochs: epochs ?? LeaderEpochCache(), report: &report)
     }
+    if files.hasDownloadMarker {
+      let path: String = directory + "/" + LogFileName.downloadMarker
+      log.download = try onDisk { () throws(DiskError) in try SmallFile.readText(path, on: store.disk) }.map(DownloadMarker.init(text:))
+    }
     if files.isBeingEmptied { try log.finishEmptying(at: log.logStartOffset, now: now) }
     if log.logStartOffset > log.logEndOffset {
       // The records up to there were deleted, and some of them lost besides: their offsets are not given again.
@@ -132,6 +136,7 @@ struct DirectoryContents {
   var snapshots: [Offset] = []
   var hasRemoteSummary: Bool = false
   var isBeingEmptied: Bool = false
+  var hasDownloadMarker: Bool = false
 
   /// Lists the directory, and removes what an interrupted deletion or replacement left.
   init(of directory: String, on disk: any DiskPort, report: inout RecoveryReport) throws(StorageError) {
@@ -156,6 +161,8 @@ struct DirectoryContents {
         self.hasRemoteSummary = true
       } else if entry.name == LogFileName.emptyingMarker {
         self.isBeingEmptied = true
+      } else if entry.name == LogFileName.downloadMarker {
+        self.hasDownloadMarker = true
       } else if !LogFileName.isBrokerFile(entry.name), entry.name != LogFileName.emptyingMarker + LogFileName.temporarySuffix {
         if MigrationFile.isMarker(entry.name) { continue }
         report.notices.append(.strangeEntry(path: directory + "/" + entry.name, reason: "not a partition log file"))

@@ -43,6 +43,7 @@ public struct PartitionLog: Sendable {
   var producers: LogProducers
   var epochs: LeaderEpochHistory
   var durability: LogDurability
+  var download: DownloadMarker?
   var replacement: PendingReplacement = PendingReplacement()
 
   /// May be changed at any time, from the next append on.

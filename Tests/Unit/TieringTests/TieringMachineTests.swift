@@ -367,6 +367,16 @@ private struct Replica {
     #expect(request() == .download(stored, from: Offset(start), LeaderEpoch(2)))
   }
 
+  @Test func aBackupWaitsUntilWhatCompactionUsedIsCommitted() {
+    var leader = Replica(end: 55)
+    leader.makeCompacted()
+    (leader.log.lastStableOffset, leader.log.compactedEnd) = (Offset(35), Offset(40))
+    var backup = CompactedBackup(epoch: LeaderEpoch(0), RemoteManifest(), leader.log, mutant: nil)
+    #expect(backup.next(RemoteManifest(), leader.log, dueEnd: Offset(55)) == nil)
+    leader.log.lastStableOffset = Offset(40)
+    #expect(backup.next(RemoteManifest(), leader.log, dueEnd: Offset(55)) != nil)
+  }
+
   @Test func aGapIsReportedAndNothingIsWritten() {
     var (store, leader) = (Store(), Replica(localStart: 50, end: 85))
     leader.tick(&store)

@@ -49,8 +49,9 @@ final class SegmentDownload: Sendable {
       (start, end, place) = (min(start, header.baseOffset), header.nextOffset, place + header.totalByteCount)
     }
     let manifest: RemoteManifest = self.stream.manifest
+    let backup: Range<Offset> = manifest.startOffset..<max(manifest.startOffset, manifest.endOffset)
     try self.replica.resume(
-      .append(batches, from: start, logStart: manifest.startOffset, removedTombstonesEnd: manifest.removedTombstonesEnd), epoch: self.epoch)
+      .append(batches, from: start, backup: backup, removedTombstonesEnd: manifest.removedTombstonesEnd), epoch: self.epoch)
     self.position.withLock { $0 = end }
   }
 

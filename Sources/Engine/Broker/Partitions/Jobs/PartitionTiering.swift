@@ -26,9 +26,9 @@ struct PartitionTiering: Sendable {
 
   /// Runs under the lock, whenever the role or the configuration changes.
   func attachIfNeeded(_ state: inout Partition.State) {
-    guard state.tiering.remote == nil, state.log.isTiered || state.log.config.deletesRemoteLog || state.log.config.backup != nil else {
-      return
-    }
+    guard state.tiering.remote == nil,
+      state.log.isTiered || state.log.config.deletesRemoteLog || state.log.config.backup != nil || state.log.isPartial
+    else { return }
     state.tiering.inheritedEnd = state.log.logEndOffset
     state.tiering.remote = self.partition.surroundings.tiering.attach(self.partition, state.log)
     if state.log.isTiered, !state.attachment.isDetached { state.log.checkpointLogStart() }
@@ -61,7 +61,8 @@ struct PartitionTiering: Sendable {
       log.restoreSource = state.log.config.restoreSource(of: self.partition.key.partition)
       log.truncationOffset = state.log.isTiered ? state.settings.mirroring?.truncationOffsets[self.partition.key.partition] : nil
       log.fault = failure.map { TieringFault(.localDisk, "uploads or retention wait for a local file: \($0)") }
-      log.removedTombstonesEnd = state.log.removedTombstonesEnd
+      (log.removedTombstonesEnd, log.removalCount) = (state.log.removedTombstonesEnd, state.log.compactionMarks?.removalCount ?? 0)
+      (log.compactedEnd, log.isPartial) = (state.log.compactedEnd, state.log.isPartial)
       if config.compaction != nil, state.log.hasRemoteRecords {
         let advice: String = "Set cleanup.policy=delete until the records before offset \(state.log.localLogStartOffset) are deleted"
         log.fault = TieringFault(.misconfigured, "the log is not compacted, because some records are only in the object store. \(advice)")
@@ -113,12 +114,14 @@ struct PartitionTiering: Sendable {
     let (end, unclean): (Offset, LeaderEpoch) = (state.log.logEndOffset, registration.uncleanLeaderEpoch)
     let wasResuming: Bool = state.tiering.election.take() != nil
     guard registration.leader == self.partition.node else { return false }
-    if MirrorTruncation(self.partition).offset(&state) == nil {
+    if MirrorTruncation(self.partition).offset(&state) == nil, state.role == .leader || !state.log.isPartial {
       guard state.log.config.uploads != nil, state.role == .follower else { return false }
       // A compacted log is downloaded, and then replicated. Until `apus cluster restore` has seen its end, any replica can lack a part.
       let isRestored: Bool = state.log.config.restoreSource(of: self.partition.key.partition) != nil
       let isResync: Bool = state.settings.mirroring?.truncationEpochs[self.partition.key.partition] == unclean
-      let isUnclean: Bool = unclean == registration.leaderEpoch && Partition.lastEpoch(state.log) < unclean && !isResync
+      // Retention may have emptied a log that has led in this epoch before.
+      let hasLed: Bool = Partition.lastEpoch(state.log) >= unclean || end == state.log.logStartOffset && !registration.isRecovering
+      let isUnclean: Bool = unclean == registration.leaderEpoch && !hasLed && !isResync
       guard
         wasResuming || state.log.awaitsRemoteLog || isUnclean || isRestored && state.log.config.backup != nil
           || end == .zero && (unclean != .unknown && (state.log.isTiered || !isResync) || isRestored)
@@ -140,7 +143,7 @@ struct PartitionTiering: Sendable {
     self.partition.withDetachedLog { state -> Void? in
       state.tiering.election?.registration.leaderEpoch == epoch && state.replica.ending == nil ? () : nil
     } work: { _, log throws(StorageError) in
-      try self.apply(change, to: &log, &inputs)
+      try self.apply(change, to: &log, in: epoch, &inputs)
     } finish: { _, failure, state, effects in
       fault = failure.map { TieringFault(.localDisk, "\($0)") }
       if state.log.state != .online { effects.failure = failure }
@@ -155,7 +158,9 @@ struct PartitionTiering: Sendable {
   }
 
   /// - Parameter inputs: gets what the follower machine must be told.
-  private func apply(_ change: LogResumption, to log: inout PartitionLog, _ inputs: inout [Partition.Follower.Input]) throws(StorageError) {
+  private func apply(
+    _ change: LogResumption, to log: inout PartitionLog, in epoch: LeaderEpoch, _ inputs: inout [Partition.Follower.Input]
+  ) throws(StorageError) {
     let now: Timestamp = self.partition.environment.wallClock()
     func cut(at offset: Offset) throws(StorageError) {
       guard offset < log.logEndOffset else { return }
@@ -163,11 +168,16 @@ struct PartitionTiering: Sendable {
       inputs.append(.truncated(endOffset: log.logEndOffset, lastEpoch: Partition.lastEpoch(log)))
     }
     switch change {
-    case .lead(let offset): try cut(at: offset ?? .max)
+    case .lead(let offset):
+      try cut(at: offset ?? .max)
+      try log.endDownload()
     case .restart(let summary, let producers):
       try log.restart(after: summary, producers: producers.map(ProducerSnapshot.encode), now: now)
       inputs.append(FollowerLogWriter.skipped(log))
-    case .append(let batches, let offset, let start, let removedEnd):
+      try log.endDownload()
+    case .append(let batches, let offset, let backup, let removedEnd):
+      let start: Offset = backup.lowerBound
+      if offset < log.logEndOffset { try log.beginDownload(upTo: backup.upperBound, in: epoch) }
       try cut(at: offset)
       if log.logEndOffset < offset, offset <= start {
         try log.truncateFully(to: offset, now: now)

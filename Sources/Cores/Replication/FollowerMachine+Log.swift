@@ -243,14 +243,6 @@ extension FollowerMachine {
     guard self.phase == .askingOffsets, offsets.leaderEpoch == self.epoch else { return }
     guard offsets.error == .none else { return self.backOff(offsets.error, now, into: &effects) }
     self.leaderLogStartOffset = offsets.logStartOffset
-    if self.refillEnd == .unknown {
-      self.refillEnd = offsets.logEndOffset
-      // A log with an epoch is compared by that first.
-      if self.lastEpoch != .unknown {
-        self.phase = .fetching
-        return self.resume(into: &effects)
-      }
-    }
     let first = offsets.localStart?.offset ?? offsets.logStartOffset
     if self.log.logEndOffset < first || (self.isEmptyAfterLoss && offsets.logStartOffset < self.log.logStartOffset) {
       // The leader deleted what we lack, so nobody needs what we have. Or we have nothing, and may lack what it has. Nothing is fetched

@@ -102,8 +102,6 @@ public struct FollowerMachine: Sendable {
     /// The leader answered `askLeaderOffsets`.
     indirect case leaderOffsetsLearned(LeaderOffsets)
     case settingsChanged(FollowerSettings)
-    /// The log replaces a lost one that an election may need. Comes before the first registration. See `isRefilled`.
-    case refillBegan
     /// This broker is to lead, or the replica goes away, or its disk failed.
     case stopped(ErrorCode)
   }
@@ -163,8 +161,6 @@ public struct FollowerMachine: Sendable {
   var isInSync = false
   /// In the ISR or the ELR. The controller relies on its log end offset.
   public private(set) var isElectable: Bool = false
-  /// Where this leader's log ended when it was first asked. Unknown until then, and nil if the replica is not being refilled.
-  var refillEnd: Offset?
   var cutCause = ReplicationEvent.TruncationCause.beyondLeaderEnd
   #if APUS_MUTANTS
     public var mutant: Mutant?
@@ -223,7 +219,6 @@ public struct FollowerMachine: Sendable {
       } else {
         self.resume(into: &effects)
       }
-    case .refillBegan: self.refillEnd = .unknown
     case .stopped(let error): self.stop(error, into: &effects)
     }
   }
@@ -235,12 +230,6 @@ public struct FollowerMachine: Sendable {
 
   /// There is more to copy than what is produced now: it does not hold what the leader says is committed, or has not heard of it yet.
   public var isBehind: Bool { self.leaderHighWatermark == .unknown || self.log.logEndOffset < self.leaderHighWatermark }
-
-  /// It has all that a leader had, and so every committed record. A new leader's high watermark could be too low to show that.
-  public var isRefilled: Bool {
-    guard let end = self.refillEnd, end != .unknown, self.phase == .fetching, !self.isBehind else { return false }
-    return self.durableEnd >= end
-  }
 
   /// What `replication-offset-checkpoint` is to hold.
   public var checkpointedHighWatermark: Offset { self.log.highWatermark }
@@ -279,8 +268,7 @@ public struct FollowerMachine: Sendable {
     let hint = LeaderHint(node: self.leader, epoch: self.epoch)
     effects.append(.trace(.following(hint, logEndOffset: self.log.logEndOffset, highWatermark: self.log.highWatermark)))
     self.phase = .fetching
-    if self.refillEnd != nil { self.refillEnd = self.isInSync ? nil : .unknown }
-    if self.refillEnd != nil || (self.isEmptyAfterLoss && self.log.logEndOffset > .zero) {
+    if self.isEmptyAfterLoss, self.log.logEndOffset > .zero {
       self.phase = .askingOffsets
       effects.append(.stopFetching)
       return effects.append(.askLeaderOffsets(self.epoch, notBefore: nil))

@@ -278,6 +278,9 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     self.advanceHighWatermark(now, lease, into: &effects)
   }
 
+  /// No record from here on is committed. Earlier leaders may have committed more than the high watermark shows.
+  public var committedEndMax: Offset { max(self.log.highWatermark, self.epochStartOffset) }
+
   /// Whether the controller may yet commit an ISR that this leader has proposed.
   public var hasProposed: Bool { self.pending != nil }
 

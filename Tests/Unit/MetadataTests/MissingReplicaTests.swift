@@ -60,13 +60,13 @@ import Testing
     #expect(try self.verdict(id, .new, harness) == .open)
   }
 
-  @Test func anEligibleReplicaIsRefilledBeforeItReportsItsDirectory() throws {
+  @Test func anEligibleReplicaIsRefilledOnlyAfterItsSourceHasSynced() throws {
     var harness = try self.cluster()
     let id = try harness.createTopic("t", [2, 1, 3], minInSync: 2)
     try harness.alter(id, [2, 1])
     try harness.fence(1)
     try self.start(2, with: Self.blank, generation: 0, &harness)
-    #expect(try self.verdict(id, .new, harness) == .refill)
+    #expect(try self.verdict(id, .new, harness) == .refill(from: NodeID(2)))
     try harness.alter(id, [2, 3])
     #expect(try self.verdict(id, .new, harness) == .open)
   }

@@ -70,20 +70,6 @@ private func position(_ offset: Int64, lastEpoch: Int32 = -1, epoch: Int32 = 5, 
 
 @Suite("A follower of a partition")
 struct FollowerMachineTests {
-  @Test("A refill is complete at the leader's log end offset, whatever its high watermark is")
-  func refill() {
-    var follower = FollowerHarness()
-    _ = follower.does(.refillBegan)
-    #expect(follower.follow() == [.stopFetching, .askLeaderOffsets(LeaderEpoch(5), notBefore: nil)])
-    let offsets = LeaderOffsets(leaderEpoch: LeaderEpoch(5), logStartOffset: .zero, logEndOffset: Offset(8))
-    #expect(follower.does(.leaderOffsetsLearned(offsets)) == [.fetch(position(0), notBefore: nil)])
-    _ = follower.does(.answered(follower.answer(0, watermark: 5, count: 5)), .appended(endOffset: Offset(5), lastEpoch: LeaderEpoch(4)))
-    #expect(!follower.machine.isBehind && !follower.machine.isRefilled)
-    let rest = follower.answer(5, lastEpoch: 4, watermark: 5, count: 3)
-    _ = follower.does(.answered(rest), .appended(endOffset: Offset(8), lastEpoch: LeaderEpoch(4)))
-    #expect(follower.machine.isRefilled)
-  }
-
   @Test("It asks from its end, appends what comes, and asks on")
   func fetches() {
     var follower = FollowerHarness()

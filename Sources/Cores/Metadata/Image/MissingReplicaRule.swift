@@ -18,9 +18,9 @@ public enum MissingReplicaRule {
   public enum Verdict: Sendable, Hashable {
     /// Open the log, or create it.
     case open
-    /// Open the log, or create it, but report its directory only once it has caught up. Until then the replica stays a former holder,
-    /// in case the others lose unsynced records and its own log is put back.
-    case refill
+    /// Open the log, or create it, once this holder has synced every committed record. Until then it could lose some in a crash, and the
+    /// missing log would be the only one with them.
+    case refill(from: NodeID)
     /// Keep the replica offline. The controller does not elect it.
     case hold
     /// Keep it offline, and assign it to the lost directory, so that the controller does not elect it.
@@ -34,17 +34,14 @@ public enum MissingReplicaRule {
     let assigned = partition.directory(of: node)
     if assigned == .lostDirectory, log == .found { return .open }
     let complete = partition.inSyncReplicas + partition.eligibleLeaderReplicas
-    guard Self.isElectable(node, for: partition) else { return .open }
+    let former: [NodeID] = partition.lastKnownEligibleLeaderReplicas + partition.suspectReplicas
+    let isElectable = partition.assignedReplicas == [node] || (complete + former).contains(node)
+    guard isElectable else { return .open }
     if assigned.isAmong(directories) { return log == .lost ? .reportLost : .open }
     // After a quorum recovery, nothing shows which replica is complete. An empty one must not count as having reported its log.
     guard partition.awaitedReplicas.isEmpty else { return .hold }
     let others: [NodeID] = complete.filter { $0 != node && !partition.suspectReplicas.contains($0) }
-    let canRefill = others.contains { image.isActive($0) && image.hasOnline(partition.directory(of: $0), $0) }
-    return canRefill ? .refill : .hold
-  }
-
-  /// Whether an election can depend on the replica's log.
-  public static func isElectable(_ node: NodeID, for partition: PartitionImage) -> Bool {
-    partition.assignedReplicas == [node] || partition.formerMembers.contains(node)
+    let source: NodeID? = others.first { image.isActive($0) && image.hasOnline(partition.directory(of: $0), $0) }
+    return source.map { .refill(from: $0) } ?? .hold
   }
 }

@@ -33,7 +33,7 @@ final class ReplicaLogInfoApi: Sendable {
           break
         }
         count += 1
-        answered.partitionLogInfo.append(Self.logInfo(topic.topicId, id, catalog))
+        answered.partitionLogInfo.append(Self.logInfo(topic.topicId, id, catalog, syncs: request.syncs))
       }
       if !answered.partitionLogInfo.isEmpty { response.topicPartitionLogInfoList.append(answered) }
     }
@@ -41,7 +41,7 @@ final class ReplicaLogInfoApi: Sendable {
   }
 
   private static func logInfo(
-    _ topic: KafkaUUID, _ id: Int32, _ catalog: Catalog
+    _ topic: KafkaUUID, _ id: Int32, _ catalog: Catalog, syncs: Bool
   ) -> GetReplicaLogInfoResponse.PartitionLogInfo {
     switch catalog.partition(.id(topic), PartitionID(id)) {
     case .failure(let refusal):
@@ -55,8 +55,17 @@ final class ReplicaLogInfoApi: Sendable {
         currentLeaderEpoch: catalog.image.topic(topic)?[PartitionID(id)]?.leaderEpoch.rawValue ?? -1, logEndOffset: info.end.rawValue,
         errorCode: .none, highWatermark: info.highWatermark.rawValue, committedLeaderEpoch: info.committedEpoch.rawValue,
         epochEnds: info.epochEnds.map { .init(epoch: $0.epoch.rawValue, endOffset: $0.endOffset.rawValue) },
-        logStartOffset: partition.state.withLock { $0.log.logStartOffset.rawValue })
+        logStartOffset: partition.state.withLock { $0.log.logStartOffset.rawValue }, isSyncing: syncs && Self.sync(partition))
     }
+  }
+
+  /// Returns whether the log has unsynced records that may be committed. If so, a sync begins.
+  private static func sync(_ partition: Partition) -> Bool {
+    let isNeeded: Bool = partition.state.withLock { state in
+      state.log.flushedOffset < (state.replica.isActiveLeader ? state.replica.leader.committedEndMax : state.log.logEndOffset)
+    }
+    if isNeeded { partition.surroundings.directory.syncer.request(partition) }
+    return isNeeded
   }
 
   private static func epochEnds(of log: PartitionLog) -> [EpochEnd] {

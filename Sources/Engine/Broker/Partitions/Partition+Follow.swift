@@ -14,11 +14,6 @@ extension Partition {
     self.step { state, effects in self.handle(Follower.Input.thereIsRoom, &state, &effects) }
   }
 
-  /// Comes before the replica's first role.
-  func beginRefill() {
-    self.step { state, effects in self.handle(Follower.Input.refillBegan, &state, &effects) }
-  }
-
   /// Steps the follower, and does to the log what it says as far as that does not block. Does nothing in another role.
   ///
   /// - Parameter records: what came with the answer that is handled.

@@ -19,10 +19,11 @@ final class MissingReplicas: Sendable {
   private let node: NodeContext
   private let directories: ServedDirectories
   private let assignments: DirectoryAssignments
-  private let refills: ReplicaRefills
+  let permits: RefillPermits
 
-  init(node: NodeContext, directories: ServedDirectories, assignments: DirectoryAssignments, refills: ReplicaRefills) {
-    (self.node, self.directories, self.assignments, self.refills) = (node, directories, assignments, refills)
+  init(node: NodeContext, directories: ServedDirectories, assignments: DirectoryAssignments) {
+    (self.node, self.directories, self.assignments) = (node, directories, assignments)
+    self.permits = RefillPermits(node: node)
   }
 
   /// The replicas to keep offline. Blocks.
@@ -48,11 +49,12 @@ final class MissingReplicas: Sendable {
         if assigned == .lostDirectory, log == .found {
           self.assignments.noteMove(of: TopicIDPartition(topic.id, name.partition), from: assigned, to: self.directories.home(of: name).id)
         }
-        if verdict == .refill { self.refills.expect(TopicIDPartition(topic.id, name.partition)) }
-        if verdict == .open || verdict == .refill { continue }
+        if verdict == .open { continue }
         if verdict == .reportLost { self.assignments.tell(TopicIDPartition(topic.id, name.partition), isIn: .lostDirectory) }
         let home = log == .found ? self.directories.home(of: name).path : nil
         held[name] = HeldReplica(log: log, reason: self.reason(name, assigned, former: former, absent: absent), foundIn: home)
+        // That usually takes milliseconds.
+        if case .refill = verdict { continue }
         self.node.events.record(.replicaHeld(name, node: nodeID, reason: held[name]?.reason ?? ""))
       }
     }
@@ -61,8 +63,7 @@ final class MissingReplicas: Sendable {
 
   /// Whether the replica has to be held if its log turns out to lack records.
   func mustBeComplete(_ partition: PartitionImage, in image: MetadataImage) -> Bool {
-    if self.node.environment.makes(.recreatesMissingReplicas) { return false }
-    return ![.open, .refill].contains(self.verdict(on: partition, log: .lost, in: image))
+    !self.node.environment.makes(.recreatesMissingReplicas) && self.verdict(on: partition, log: .lost, in: image) != .open
   }
 
   /// Holds a replica whose log was found, but lacks records. Nil for any other error.
@@ -73,12 +74,13 @@ final class MissingReplicas: Sendable {
     return HeldReplica(log: .lost, reason: error.description, foundIn: end > .zero ? self.directories.home(of: name).path : nil)
   }
 
-  /// Whether a replica that was held may be opened now. If so, the caller has to open it.
+  /// Whether a replica that was held may be opened now. If so, the caller has to open it. `permits.ask` has to follow.
   func release(_ replica: HeldReplica, _ key: TopicIDPartition, in image: MetadataImage) -> Bool {
-    guard let partition = image.partition(key) else { return false }
-    let verdict: MissingReplicaRule.Verdict = self.verdict(on: partition, log: replica.log, in: image)
-    if verdict == .refill { self.refills.expect(key) }
-    return verdict == .open || verdict == .refill
+    switch image.partition(key).map({ self.verdict(on: $0, log: replica.log, in: image) }) {
+    case .open: true
+    case .refill(let source): self.permits.take(key, from: source)
+    case .hold, .reportLost, nil: false
+    }
   }
 
   private func verdict(on partition: PartitionImage, log: MissingReplicaRule.Log, in image: MetadataImage) -> MissingReplicaRule.Verdict {

@@ -10,7 +10,6 @@ final class PartitionFactory: Sendable {
   private let node: NodeContext
   private let directories: ServedDirectories
   let directoryAssignments: DirectoryAssignments
-  let refills: ReplicaRefills
   private let strays: StrayLogs
   private let topicSettings: TopicSettings
   private let replicator: Replicator
@@ -24,7 +23,6 @@ final class PartitionFactory: Sendable {
     self.node = node
     self.directories = directories
     self.directoryAssignments = directoryAssignments
-    self.refills = ReplicaRefills(node: node, assignments: directoryAssignments)
     self.strays = strays
     self.topicSettings = topicSettings
     self.replicator = replicator
@@ -110,11 +108,9 @@ final class PartitionFactory: Sendable {
     var log = log
     _ = try? log.producerTable()
     if settings.leader.flushPolicy.durability == .written { self.unsyncedTopics.add(topicID) }
-    let partition: Partition = Partition(
+    return Partition(
       topicID: topicID, log: log, image: image, settings: settings, checkpointedHighWatermark: highWatermark,
       surroundings: self.replicator.surroundings(directory, tiering: self.tiering, unsyncedTopics: self.unsyncedTopics))
-    if self.refills.isExpected(partition.key) { partition.beginRefill() }
-    return partition
   }
 
   /// Makes a partition the leader or a follower. Uses no disk.
@@ -127,7 +123,7 @@ final class PartitionFactory: Sendable {
   private func tellDirectory(of partition: Partition, _ image: PartitionImage) {
     let (known, own) = (image.directory(of: self.node.config.nodeID), partition.surroundings.directory.id)
     // Also with one directory: after a start on another disk, only the controller knows that the replica was not there.
-    guard known != own, !self.refills.defersReport(of: partition, image) else { return }
+    guard known != own else { return }
     self.directoryAssignments.tell(partition.key, isIn: own)
   }
 

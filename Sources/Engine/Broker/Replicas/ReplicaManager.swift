@@ -402,7 +402,10 @@ final class ReplicaManager: Sendable {
   /// Opens the held replicas that another replica can refill now.
   func refillHeldReplicas() {
     guard self.cache.catalog.hasOfflinePartitions else { return }
+    // No later than the image that names the sources, so that a source's restart cannot go unnoticed.
+    let asked: MetadataImage = self.cache.catalog.image
     _ = self.release { _, replica, key, image in self.missing.release(replica, key, in: image) }
+    self.missing.permits.ask(in: asked) { self.refillHeldReplicas() }
   }
 
   /// Opens these held replicas with the log that was found, or an empty one. `done` receives those that were held.

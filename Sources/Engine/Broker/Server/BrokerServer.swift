@@ -47,7 +47,7 @@ final class BrokerServer: Sendable {
     let factory = PartitionFactory(
       node: node, directories: logs.directories, directoryAssignments: directoryAssignments, strays: logs.strays,
       topicSettings: topicSettings, replicator: replicator, tiering: self.tiering, unsyncedTopics: logs.unsyncedTopics)
-    let missing = MissingReplicas(node: node, directories: logs.directories, assignments: directoryAssignments, refills: factory.refills)
+    let missing = MissingReplicas(node: node, directories: logs.directories, assignments: directoryAssignments)
     let replicas = ReplicaManager(
       node: node, cache: cache, directories: logs.directories, background: logs.background, fetchers: replicator.fetchers,
       strays: logs.strays, remover: logs.remover, topicSettings: topicSettings, factory: factory, missing: missing,

@@ -7,6 +7,7 @@ import struct
 import threading
 import time
 from collections import Counter
+from contextlib import suppress
 from pathlib import Path
 
 import single_requests as requests
@@ -202,8 +203,14 @@ class ChangingCluster(Zones):
             last = found()
             assert last == expected, f"a consumer reads {describe(last, expected)}"
 
-    def segments(self, number):
-        return sorted((self.nodes[number].data / f"{TOPIC}-0").glob("*.log"))
+    def segments(self, number, topic=TOPIC):
+        return sorted((self.nodes[number].data / f"{topic}-0").glob("*.log"))
+
+    def log_bytes(self, number, topic=TOPIC):
+        """The content of all segments. It starts again if the broker removes one meanwhile."""
+        while True:
+            with suppress(FileNotFoundError):
+                return b"".join(segment.read_bytes() for segment in self.segments(number, topic))
 
     def unsynced_segments(self, number):
         """The segments that have grown since their last sync, with the size that is durable."""
@@ -275,6 +282,11 @@ class ChangingCluster(Zones):
         self.kill(number)
         for segment, size in self.unsynced_segments(number).items():
             os.truncate(segment, size)
+
+    def replace_disk(self, number):
+        """Gives a broker that is down an empty one."""
+        shutil.rmtree(self.nodes[number].data)
+        self.nodes[number].data.mkdir()
 
     def set_clock(self, node, hours_ahead):
         with open(node.environment["WALL_CLOCK_FILE"], "a") as file:

@@ -3,7 +3,17 @@
 import pytest
 
 from changing_cluster import NEW, happens_within
-from compacted_backups import COMPACTED, PADDING, compact_away, store_settings, write_padding
+from compacted_backups import (
+    COMPACTED,
+    PADDING,
+    compact_away,
+    objects,
+    outage,
+    random_padding,
+    store_settings,
+    stored_values,
+    write_padding,
+)
 from single_requests import TOPIC
 
 pytestmark = pytest.mark.long
@@ -16,15 +26,8 @@ def cluster(brokers, tmp_path):
     return cluster
 
 
-def objects(cluster):
-    """In the order of their offsets."""
-    return sorted(cluster.store.rglob("*.log.zst"))
-
-
-def replace_backup_without(cluster, *absent):
-    """Broker 1 deletes a key while the others are stopped, removes the tombstone, replaces the backup, and stops."""
-    cluster.wait_for_backup()
-    old = objects(cluster)
+def delete_value_without(cluster, *absent):
+    """Afterwards, broker 1 may remove the tombstone, which the others have not seen."""
     # After its restart, the leader has not seen a fetch from the others.
     cluster.stop(*absent, 1)
     cluster.restart(1)
@@ -34,6 +37,13 @@ def replace_backup_without(cluster, *absent):
     # The leader keeps tombstones a week longer for an absent replica.
     cluster.set_all_clocks(8 * 24)
     cluster.wait_for_heartbeats(1)
+
+
+def replace_backup_without(cluster, *absent):
+    """Broker 1 deletes a key while the others are stopped, removes the tombstone, replaces the backup, and stops."""
+    cluster.wait_for_backup()
+    old = objects(cluster)
+    delete_value_without(cluster, *absent)
     compact_away(cluster, lambda _, record: record.key == b"deleted")
 
     # A backup that has grown to twice the size of the log is replaced.
@@ -51,6 +61,12 @@ def elect_uncleanly(cluster, number):
     cluster.restart(number)
     cluster.apus("cluster", "elect", "--unclean", "--topic", TOPIC)
     assert cluster.wait_for_leader() == number
+
+
+def begin_slow_replacement(cluster, number, bytes_per_second):
+    cluster.nodes[number].settings["remote.log.manager.fetch.max.bytes.per.second"] = bytes_per_second
+    elect_uncleanly(cluster, number)
+    cluster.wait_for(lambda: b"deleted" not in cluster.log_bytes(number), "the download cuts the log")
 
 
 def test_a_replica_with_a_deleted_key_follows_a_leader_that_downloaded_the_backup(cluster):
@@ -76,3 +92,50 @@ def test_a_leader_keeps_its_log_if_copying_is_disabled_while_an_object_is_missin
     cluster.alter("remote.log.copy.disable", "true")
     cluster.write(["later:value"])
     cluster.expect_records([*PADDING, "later:value"], ignored=["deleted:value"])
+
+
+def test_a_leader_restarts_during_the_download_while_the_store_is_down(cluster):
+    padding = random_padding(20)
+    cluster.create_topic([1, 2], {**COMPACTED, "min.insync.replicas": 1}, records=["deleted:value"])
+    write_padding(cluster, padding)
+    replace_backup_without(cluster, 2)
+    begin_slow_replacement(cluster, 2, bytes_per_second=6_000)
+    with outage(cluster):
+        cluster.stop(2)
+        del cluster.nodes[2].settings["remote.log.manager.fetch.max.bytes.per.second"]
+        cluster.restart(2)
+        cluster.wait_for_leader()
+        cluster.alter("remote.log.copy.disable", "true")
+        happens_within(4, lambda: cluster.offer(["offered:value"]))
+    cluster.alter("remote.log.copy.disable", "false")
+
+    cluster.write(["later:value"])
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.expect_records([*padding, *NEW, "later:value"], ignored=["offered:value"])
+
+
+@pytest.mark.parametrize(("key", "value"), [("cleanup.policy", "delete"), ("remote.log.delete.on.disable", "true")])
+def test_the_topic_stops_being_backed_up_during_the_download(cluster, key, value):
+    # The backup is made in one pass, and is too long for one download.
+    padding = random_padding(200)
+    configs = {**COMPACTED, "min.insync.replicas": 1, "retention.ms": -1, "remote.log.copy.disable": "true"}
+    cluster.create_topic([1, 2], configs, records=["deleted:value"])
+    write_padding(cluster, padding)
+    delete_value_without(cluster, 2)
+
+    def is_tombstone_removed():
+        cluster.close_segment()
+        return happens_within(0.5, lambda: not stored_values(cluster, 1, b"deleted"))
+
+    cluster.wait_for(is_tombstone_removed, "the leader removes the tombstone")
+    cluster.alter("remote.log.copy.disable", "false")
+    cluster.wait_for_backup()
+    cluster.stop(1)
+    begin_slow_replacement(cluster, 2, bytes_per_second=50_000)
+    cluster.alter(key, value)
+
+    cluster.write(["later:value"])
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.expect_records([*padding, *NEW, "later:value"])

@@ -1,13 +1,11 @@
 """The backup of a compacted topic does not keep a deleted key whose tombstone was removed while the object store was down."""
 
-from contextlib import contextmanager
-
 import pytest
 
 import single_requests as requests
 from changing_cluster import HOUR_MS
+from compacted_backups import outage, restored_table
 from single_requests import TOPIC
-from Tests.Recovery.recovery_site import Site
 
 pytestmark = pytest.mark.long
 
@@ -22,27 +20,6 @@ def cluster(brokers, tmp_path):
     cluster.create_topic([1], configs, records=["kept:value", "deleted:value"])
     cluster.wait_for_backup()
     return cluster
-
-
-@contextmanager
-def paused(cluster):
-    for number in cluster.nodes:
-        cluster.pause(number)
-    yield
-    for number in cluster.nodes:
-        cluster.resume(number)
-
-
-@contextmanager
-def outage(cluster):
-    """Replaces the store's directory with a file. The brokers are paused for that, so that none creates the directory again."""
-    with paused(cluster):
-        away = cluster.store.rename(cluster.store.with_suffix(".away"))
-        cluster.store.touch()
-    yield
-    with paused(cluster):
-        cluster.store.unlink()
-        away.rename(cluster.store)
 
 
 def delete_and_remove_tombstone(cluster):
@@ -64,11 +41,7 @@ def delete_and_remove_tombstone(cluster):
 
 def expect_restore_without_the_deleted_key(cluster, directory):
     cluster.wait_for_backup()
-    cluster.end()
-    directory.mkdir()
-    with Site(directory, 1, {}) as restored:
-        restored.apus("cluster", "restore", "--from", f"file://{cluster.store}")
-        assert set(restored.table(TOPIC)) == {"kept", "filler"}
+    assert set(restored_table(cluster, directory)) == {"kept", "filler"}
 
 
 def test_the_partition_moves(cluster, tmp_path):

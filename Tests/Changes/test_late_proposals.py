@@ -1,4 +1,4 @@
-"""An AlterPartition request that arrives after its retry was rejected adds no replica that lacks committed records to the ISR."""
+"""An AlterPartition request that is late or lost neither adds a replica that lacks committed records to the ISR, nor blocks the ISR."""
 
 import threading
 
@@ -49,4 +49,22 @@ def test_a_rejected_expansion_arrives_again(brokers, request):
     happens_within(1, lambda: 2 in cluster.partition().isr_nodes)
     cluster.kill(1)
     cluster.restart(1)
+    cluster.expect_records(OLD + NEW)
+
+
+def test_a_proposal_is_lost_while_a_member_of_the_isr_is_fenced(brokers, request):
+    cluster = brokers(4, {"replica.lag.time.max.ms": 6_000, "broker.session.timeout.ms": 6_000})
+    cluster.create_topic([2, 1, 3], {"min.insync.replicas": 2})
+    cluster.stop(3, 1, 2)
+    # The eligible replicas become the ISR, although both are fenced.
+    cluster.turn_off_elr()
+    cluster.wait_for_isr(1, 2)
+    proposals = HeldProposals(cluster.relay)
+    request.addfinalizer(proposals.first.set)
+    proposals.later.set()
+    cluster.restart(3)
+    cluster.restart(2)
+
+    cluster.wait_for_isr(2, 3)
+    cluster.write(NEW)
     cluster.expect_records(OLD + NEW)

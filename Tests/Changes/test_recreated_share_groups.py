@@ -5,6 +5,7 @@ import time
 import pytest
 from confluent_kafka import AcknowledgeType, ShareConsumer
 
+import single_requests as requests
 from changing_cluster import OLD
 from single_requests import TOPIC
 
@@ -68,4 +69,29 @@ def test_the_old_group_had_a_dead_letter_that_could_not_be_written(cluster):
     cluster.wait_for_metadata()
     # Gives the leader the time to write the dead letter, and then the old group's state.
     time.sleep(3)
+    expect_all_records(cluster)
+
+
+@pytest.mark.long
+def test_a_new_coordinator_has_no_record_of_the_old_group(brokers):
+    cluster = brokers(3, {"share.coordinator.state.topic.num.partitions": 1, "offsets.topic.segment.bytes": 4_096})
+    coordinator = cluster.coordinator(GROUP, requests.GROUP)
+    # The partition's leader keeps running, and remembers the old group.
+    others = [number for number in cluster.nodes if number != coordinator]
+    cluster.create_topic(others)
+    reset_to_earliest(cluster)
+    expect_all_records(cluster, first=AcknowledgeType.RELEASE)
+    cluster.apus("group", "delete", GROUP)
+
+    commit_count = 300
+    for offset in range(commit_count):
+        assert requests.commit_offset(cluster.nodes[coordinator], "filler", offset) is None
+
+    def is_compacted(number):
+        log = cluster.log_bytes(number, "__consumer_offsets")
+        return 0 < log.count(b"filler") < commit_count // 2
+
+    cluster.wait_for(lambda: all(map(is_compacted, others)), "compaction removes the old group's epoch")
+    cluster.stop(coordinator)
+    reset_to_earliest(cluster)
     expect_all_records(cluster)

@@ -31,6 +31,13 @@ struct Resumption: Sendable {
       return .request(.lead(self.epoch, truncatingTo: nil))
     }
     if !stored.isEmpty {
+      // DeleteRecords does not wait for the store, and the manifest's start is about to replace the log's.
+      let sharesStart: Bool = !isForked && (isEmpty || stored.matchingEnd(of: log.lineage) > log.lineage.start)
+      if log.lineage.start > stored.startOffset, sharesStart, !log.isPartial {
+        var wanted: RemoteManifest = stored
+        wanted.advanceStart(to: log.lineage.start)
+        return .commit(wanted)
+      }
       guard let producers = stored.producers else { return .request(.findProducers(stored)) }
       if producers.firstOpenTransactionOffset != nil, !log.isCopy, !mutant.is(.restoresOpenTransactions) {
         return .request(.uploadMarkers(stored, markerID()))

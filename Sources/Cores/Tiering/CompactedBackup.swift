@@ -47,6 +47,7 @@ struct CompactedBackup: Sendable {
       var next: RemoteManifest = manifest
       let isWhole: Bool = !self.isIncremental || stored.isEmpty || stored.endOffset <= log.lineage.start
       if isWhole { next.removedTombstonesEnd = min(log.removedTombstonesEnd, end) }
+      next.compactedEnd = max(next.compactedEnd, min(log.compactedEnd, end))
       return .commit(next)
     }
     // Each local segment takes at least one block of an upload.

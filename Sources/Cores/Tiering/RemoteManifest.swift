@@ -34,6 +34,8 @@ public struct RemoteManifest: Hashable, Sendable {
   public var restoredEnd: Offset = .zero
   /// It was uploaded from a log that had lost tombstones or markers below this offset.
   public var removedTombstonesEnd: Offset = .zero
+  /// Its records below this offset may have replaced earlier values of their keys.
+  public var compactedEnd: Offset = .zero
   /// See `PrefixGeneration`.
   public var generation: Int64 = 0
   /// Set if `UploadCheck` has found other records than the local ones from here on. It is not stored.
@@ -78,6 +80,12 @@ public struct RemoteManifest: Hashable, Sendable {
   /// Two logs that share an epoch are equal up to where the first of them leaves it.
   public func matchingEnd(of log: LogLineage) -> Offset {
     min(self.endOfSharedEpochs(with: log), max(log.localStart, self.trustedEnd ?? Offset(.max)))
+  }
+
+  /// Up to where it can stand for a replica's local records. A part of a compacted log can lack both values of a key.
+  public func usableEnd(for log: LogLineage) -> Offset {
+    let end: Offset = self.matchingEnd(of: log)
+    return end < min(self.compactedEnd, self.endOffset) && log.start == log.localStart ? log.start : end
   }
 
   /// Whether it may have values whose tombstones compaction removed before they were uploaded. The whole log has to replace it then.

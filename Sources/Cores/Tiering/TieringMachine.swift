@@ -200,7 +200,7 @@ public struct TieringMachine: Sendable {
 
   private func deletableEnd(_ log: LocalLog) -> Offset { min(self.uploadedEnd(log), max(log.lineage.localStart, self.check.confirmedEnd)) }
 
-  private func uploadedEnd(_ log: LocalLog) -> Offset { self.manifest?.matchingEnd(of: log.lineage) ?? log.lineage.localStart }
+  private func uploadedEnd(_ log: LocalLog) -> Offset { self.manifest?.usableEnd(for: log.lineage) ?? log.lineage.localStart }
 
   private static func advanceStart(of log: inout LocalLog, to offset: Offset, _ effects: inout [Effect]) {
     guard offset > log.lineage.start else { return }
@@ -304,7 +304,7 @@ public struct TieringMachine: Sendable {
     // An earlier leader deleted records, and this one has not heard of it.
     let sharesStart: Bool = stored.matchingEnd(of: log.lineage) > stored.startOffset
     Self.advanceStart(of: &log, to: min(stored.startOffset, sharesStart ? log.highWatermark : log.lineage.localStart), &effects)
-    let end: Offset = stored.matchingEnd(of: log.lineage)
+    let end: Offset = stored.usableEnd(for: log.lineage)
     if end < log.lineage.localStart { throw .missing(end..<log.lineage.localStart) }
 
     wanted.advanceStart(to: log.lineage.start)

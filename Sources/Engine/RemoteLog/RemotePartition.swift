@@ -100,7 +100,7 @@ public final class RemotePartition: Sendable {
     guard let generation = self.catalog.generation, let manifest = known.manifest, manifest.generation >= generation else {
       return log.start
     }
-    return min(manifest.matchingEnd(of: log), max(log.localStart, known.check.confirmedEnd))
+    return min(manifest.usableEnd(for: log), max(log.localStart, known.check.confirmedEnd))
   }
 
   /// The replica was elected, and has to resume. It does not wait for the next task interval.

@@ -143,7 +143,7 @@ public struct ManifestObjects: Sendable {
       segments: manifest.recent.map { entry($0, isDiverged: false) } + manifest.diverged.map { entry($0, isDiverged: true) },
       sources: manifest.sources, producers: ByteBuffer(bytes: manifest.producers.map(ProducerSnapshot.encode) ?? []),
       restoredEnd: manifest.restoredEnd.rawValue, generation: manifest.generation,
-      removedTombstonesEnd: manifest.removedTombstonesEnd.rawValue)
+      removedTombstonesEnd: manifest.removedTombstonesEnd.rawValue, compactedEnd: manifest.compactedEnd.rawValue)
   }
 
   /// Its pages have no segments yet.
@@ -162,6 +162,7 @@ public struct ManifestObjects: Sendable {
     manifest.producers = try? ProducerSnapshot.decode(Array(buffer: object.producers), endOffset: .zero)
     manifest.restoredEnd = Offset(object.restoredEnd)
     manifest.removedTombstonesEnd = Offset(object.removedTombstonesEnd)
+    manifest.compactedEnd = Offset(object.compactedEnd)
     manifest.generation = object.generation
     let sizes: Range<Int64> = 0..<1 << 32
     for entry in object.segments {

@@ -40,7 +40,9 @@ public enum MissingReplicaRule {
     if assigned.isAmong(directories) { return log == .lost ? .reportLost : .open }
     // After a quorum recovery, nothing shows which replica is complete. An empty one must not count as having reported its log.
     guard partition.awaitedReplicas.isEmpty else { return .hold }
-    let others: [NodeID] = complete.filter { $0 != node && !partition.suspectReplicas.contains($0) }
+    // The leader comes first. Only it knows where the committed records end, and a follower under load is never fully synced.
+    let others: [NodeID] = (complete.filter { $0 == partition.leader } + complete)
+      .filter { $0 != node && !partition.suspectReplicas.contains($0) }
     let source: NodeID? = others.first { image.isActive($0) && image.hasOnline(partition.directory(of: $0), $0) }
     return source.map { .refill(from: $0) } ?? .hold
   }

@@ -77,6 +77,7 @@ final class ReplicaStateApis: Sendable {
         for partition in topic.partitions {
           let id: TopicIDPartition = TopicIDPartition(topic.topicId, PartitionID(partition.partitionIndex))
           assignments.append(.init(id, directory.id, movedFrom: partition.movedFrom == .zero ? nil : partition.movedFrom))
+          assignments[assignments.count - 1].isRefill = partition.isRefill
         }
       }
     }

@@ -14,6 +14,8 @@ final class DirectoryAssignments: Sendable {
     var wanted: [TopicIDPartition: KafkaUUID] = [:]
     /// Moves of whole logs that the controller has not confirmed.
     var moves: [TopicIDPartition: (from: KafkaUUID, to: KafkaUUID)] = [:]
+    /// Refills that the controller has not confirmed.
+    var refills: Set<TopicIDPartition> = []
     var generations: [DirectoryGeneration] = []
     /// Called when nothing is left to send.
     var waiters: [@Sendable () -> Void] = []
@@ -50,6 +52,9 @@ final class DirectoryAssignments: Sendable {
 
   /// If `from` fails before the controller knows of the move, it would otherwise take the replica for an empty one.
   func noteMove(of partition: TopicIDPartition, from: KafkaUUID, to: KafkaUUID) { self.state.withLock { $0.moves[partition] = (from, to) } }
+
+  /// The replica's next directory is that of a refill whose source has synced.
+  func noteRefill(of partition: TopicIDPartition) { self.state.withLock { _ = $0.refills.insert(partition) } }
 
   /// Calls `done` once the controller has these generations and all earlier assignments.
   func report(_ generations: [DirectoryGeneration], done: (@Sendable () -> Void)? = nil) {
@@ -93,7 +98,9 @@ final class DirectoryAssignments: Sendable {
       }
       let move: (from: KafkaUUID, to: KafkaUUID)? = self.state.withLock { $0.moves[partition] }
       request.directories[index].topics[request.directories[index].topics.count - 1].partitions.append(
-        .init(partitionIndex: partition.partition.rawValue, movedFrom: move.flatMap { $0.to == directory ? $0.from : nil } ?? .zero))
+        .init(
+          partitionIndex: partition.partition.rawValue, movedFrom: move.flatMap { $0.to == directory ? $0.from : nil } ?? .zero,
+          isRefill: self.state.withLock { $0.refills.contains(partition) }))
     }
     RepeatedCall(
       request, timeout: Self.timeout, channel: self.channel, environment: self.environment,
@@ -104,6 +111,7 @@ final class DirectoryAssignments: Sendable {
       case .success(let response) where response.errorCode == .none || response.errorCode == .unsupportedVersion:
         self.state.withLock { state in
           for (partition, directory) in chosen where state.moves[partition]?.to == directory { state.moves[partition] = nil }
+          for (partition, directory) in chosen where directory != .lostDirectory { state.refills.remove(partition) }
         }
         return self.send()
       case .failure(let error) where error.code == .unsupportedVersion: return self.send()

@@ -76,11 +76,10 @@ final class MissingReplicas: Sendable {
 
   /// Whether a replica that was held may be opened now. If so, the caller has to open it. `permits.ask` has to follow.
   func release(_ replica: HeldReplica, _ key: TopicIDPartition, in image: MetadataImage) -> Bool {
-    switch image.partition(key).map({ self.verdict(on: $0, log: replica.log, in: image) }) {
-    case .open: true
-    case .refill(let source): self.permits.take(key, from: source)
-    case .hold, .reportLost, nil: false
-    }
+    let verdict: MissingReplicaRule.Verdict? = image.partition(key).map { self.verdict(on: $0, log: replica.log, in: image) }
+    guard case .refill(let source) = verdict, self.permits.take(key, from: source) else { return verdict == .open }
+    self.assignments.noteRefill(of: key)
+    return true
   }
 
   private func verdict(on partition: PartitionImage, log: MissingReplicaRule.Log, in image: MetadataImage) -> MissingReplicaRule.Verdict {

@@ -8,6 +8,8 @@ public struct AssignReplicasToDirectories: ControllerRequest {
     public var directory: KafkaUUID
     /// The directory from which the whole log was moved. It may have failed since. The lost directory for a log that was found again.
     public var movedFrom: KafkaUUID?
+    /// The log replaces a missing one, and another holder has synced every committed record.
+    public var isRefill: Bool = false
     public init(_ partition: TopicIDPartition, _ directory: KafkaUUID, movedFrom: KafkaUUID? = nil) {
       (self.partition, self.directory, self.movedFrom) = (partition, directory, movedFrom)
     }
@@ -79,7 +81,7 @@ public struct AssignReplicasToDirectories: ControllerRequest {
     let isReplaced = former != assignment.directory && former != assignment.movedFrom && !planner.hasOnline(former, self.nodeID)
     let isVouchedFor = plan.partition.hasLeader && plan.partition.inSyncReplicas.contains(self.nodeID)
     if isReplaced, !isVouchedFor, plan.partition.assignedReplicas != [self.nodeID] {
-      plan.emptiedReplica = self.nodeID
+      (plan.emptiedReplica, plan.isRefill) = (self.nodeID, assignment.isRefill)
       plan.inSyncReplicas.removeAll { $0 == self.nodeID }
     } else if former == .lostDirectory, assignment.movedFrom == former, !isVouchedFor, plan.partition.assignedReplicas != [self.nodeID] {
       // A missing log was put back. It may be an old copy.

@@ -57,6 +57,8 @@ struct PartitionPlan {
   var emptiedReplica: NodeID? { didSet { self.uncleanReplica = self.emptiedReplica } }
   /// The emptied replica's broker was only unregistered, so its log may still be the only complete one.
   var mayKeepLog: Bool = false
+  /// Another former member had synced all that the emptied replica had, so a comparison can do without it.
+  var isRefill: Bool = false
   var directories: [(node: NodeID, directory: KafkaUUID)] = []
 
   private var eligible: [NodeID] = []
@@ -101,8 +103,9 @@ struct PartitionPlan {
     self.planSuspects()
     self.followFeatureSwitch()
     // A member that is back without its disk could otherwise count with a new log, while the controller still credits the old one.
+    // A suspect would lose its suspicion without a comparison.
     if !self.partition.hasLeader, self.inSyncReplicas.contains(where: self.isClean) {
-      self.inSyncReplicas = self.inSyncReplicas.filter(self.acceptable)
+      self.inSyncReplicas = self.inSyncReplicas.filter(self.isClean)
     }
     self.planEligible()
     let planned = self.inSyncReplicas
@@ -256,7 +259,7 @@ struct PartitionPlan {
   /// an unregistered one, because the other holders may have crashed too.
   private mutating func settleDeparture() {
     guard let node = self.emptiedReplica, self.partition.formerMembers.contains(node), self.comparesLogs, !self.canCommit else { return }
-    if self.inSyncReplicas.isEmpty, self.eligible.isEmpty {
+    if self.inSyncReplicas.isEmpty, self.eligible.isEmpty, !self.isRefill {
       (self.suspects, self.lastKnown) = ([], [])
     } else if self.mayKeepLog, self.assignedReplicas.contains(node), !self.eligible.contains(node) {
       self.suspects.append(node)

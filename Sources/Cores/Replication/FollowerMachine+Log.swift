@@ -244,7 +244,7 @@ extension FollowerMachine {
     guard offsets.error == .none else { return self.backOff(offsets.error, now, into: &effects) }
     self.leaderLogStartOffset = offsets.logStartOffset
     let first = offsets.localStart?.offset ?? offsets.logStartOffset
-    if self.log.logEndOffset < first || (self.isEmptyAfterLoss && offsets.logStartOffset < self.log.logStartOffset) {
+    if self.copiesAgain || self.log.logEndOffset < first || (self.isEmptyAfterLoss && offsets.logStartOffset < self.log.logStartOffset) {
       // The leader deleted what we lack, so nobody needs what we have. Or we have nothing, and may lack what it has. Nothing is fetched
       // before that is done.
       effects.append(.trace(.restarted(at: first, from: self.log.logEndOffset)))
@@ -260,7 +260,7 @@ extension FollowerMachine {
   mutating func restart(at offset: Offset, logStartOffset: Offset, _ lastEpoch: LeaderEpoch, into effects: inout [Effect]) {
     self.log = LogPositions(logStartOffset: logStartOffset, logEndOffset: offset, flushedOffset: offset, highWatermark: offset)
     self.lastEpoch = lastEpoch
-    (self.leaderReadOffset, self.lastEpochKnownFrom) = (nil, offset)
+    (self.leaderReadOffset, self.lastEpochKnownFrom, self.copiesAgain) = (nil, offset, false)
     if self.phase == .askingOffsets { self.phase = .fetching }
     self.resume(into: &effects)
   }

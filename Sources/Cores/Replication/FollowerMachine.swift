@@ -102,6 +102,8 @@ public struct FollowerMachine: Sendable {
     /// The leader answered `askLeaderOffsets`.
     indirect case leaderOffsetsLearned(LeaderOffsets)
     case settingsChanged(FollowerSettings)
+    /// The log has gaps from compaction, and may lack the records that replaced them. Comes before the news of an unclean election.
+    case copyFoundIncomplete
     /// This broker is to lead, or the replica goes away, or its disk failed.
     case stopped(ErrorCode)
   }
@@ -161,6 +163,8 @@ public struct FollowerMachine: Sendable {
   var isInSync = false
   /// In the ISR or the ELR. The controller relies on its log end offset.
   public private(set) var isElectable: Bool = false
+  /// The log is emptied before the next fetch, because the leader may never have had the records that would fill its gaps.
+  var copiesAgain: Bool = false
   var cutCause = ReplicationEvent.TruncationCause.beyondLeaderEnd
   #if APUS_MUTANTS
     public var mutant: Mutant?
@@ -219,6 +223,7 @@ public struct FollowerMachine: Sendable {
       } else {
         self.resume(into: &effects)
       }
+    case .copyFoundIncomplete: self.copiesAgain = true
     case .stopped(let error): self.stop(error, into: &effects)
     }
   }
@@ -255,6 +260,7 @@ public struct FollowerMachine: Sendable {
     self.uncleanLeaderEpoch = registration.uncleanLeaderEpoch
     self.isInSync = registration.inSyncReplicas.contains(self.node)
     self.isElectable = self.isInSync || registration.eligibleLeaderReplicas.contains(self.node)
+    if self.isElectable || self.uncleanLeaderEpoch <= self.lastEpoch { self.copiesAgain = false }
     guard isNewLeader else { return }
     self.epoch = registration.leaderEpoch
     self.leader = registration.leader
@@ -268,7 +274,7 @@ public struct FollowerMachine: Sendable {
     let hint = LeaderHint(node: self.leader, epoch: self.epoch)
     effects.append(.trace(.following(hint, logEndOffset: self.log.logEndOffset, highWatermark: self.log.highWatermark)))
     self.phase = .fetching
-    if self.isEmptyAfterLoss, self.log.logEndOffset > .zero {
+    if self.copiesAgain || self.isEmptyAfterLoss && self.log.logEndOffset > .zero {
       self.phase = .askingOffsets
       effects.append(.stopFetching)
       return effects.append(.askLeaderOffsets(self.epoch, notBefore: nil))

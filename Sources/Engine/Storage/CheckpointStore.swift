@@ -125,6 +125,9 @@ final class CheckpointStore: Sendable {
     }
   }
 
+  /// Up to where the source of a log's gaps had records when they were copied.
+  func copiedGapsEnd(of partition: TopicPartition) -> Offset { self.tables.withLock { $0.gapsEnds.offsets[partition] ?? .zero } }
+
   /// Notes that a log is about to get gaps below `end`. Durable with the next `write`.
   func expectGaps(below end: Offset, in partition: TopicPartition) {
     self.tables.withLock { tables in
@@ -144,6 +147,7 @@ final class CheckpointStore: Sendable {
   func noteGaps(below end: Offset, foreseen: Offset, in partition: TopicPartition) -> Bool {
     self.tables.withLock { tables in
       let noted = tables.gapsEnds.offsets[partition] ?? .zero
+      if noted < foreseen { tables.gapsEnds.set(foreseen, of: partition) }
       // That it is noted is not enough: the write may have failed.
       guard min(noted, tables.durableGapsEnds[partition] ?? .zero) < end else { return false }
       // So that `shortSegmentsEnd` does not take it for lost.

@@ -88,10 +88,7 @@ extension PartitionLog {
     if files.hasRemoteSummary || config.tiering != nil {
       try log.openRemotePart(hasFile: files.hasRemoteSummary, storedEpochs: epochs ?? LeaderEpochCache(), report: &report)
     }
-    if files.hasDownloadMarker {
-      let path: String = directory + "/" + LogFileName.downloadMarker
-      log.download = try onDisk { () throws(DiskError) in try SmallFile.readText(path, on: store.disk) }.map(DownloadMarker.init(text:))
-    }
+    log.isDownloading = files.hasDownloadMarker
     if files.isBeingEmptied { try log.finishEmptying(at: log.logStartOffset, now: now) }
     if log.logStartOffset > log.logEndOffset {
       // The records up to there were deleted, and some of them lost besides: their offsets are not given again.

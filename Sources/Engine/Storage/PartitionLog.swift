@@ -43,7 +43,8 @@ public struct PartitionLog: Sendable {
   var producers: LogProducers
   var epochs: LeaderEpochHistory
   var durability: LogDurability
-  var download: DownloadMarker?
+  /// Records that this log had may now be only in its backup. It must not lead before it has downloaded them.
+  public internal(set) var isDownloading: Bool = false
   var replacement: PendingReplacement = PendingReplacement()
 
   /// May be changed at any time, from the next append on.

@@ -70,6 +70,19 @@ private func position(_ offset: Int64, lastEpoch: Int32 = -1, epoch: Int32 = 5, 
 
 @Suite("A follower of a partition")
 struct FollowerMachineTests {
+  @Test("After an unclean election, an incomplete copy of a compacted log starts over before it fetches", arguments: [true, false])
+  func incompleteCopy(isUnclean: Bool) {
+    var follower = FollowerHarness(end: 8, lastEpoch: 3)
+    _ = follower.does(.copyFoundIncomplete)
+    let effects = follower.follow(unclean: isUnclean ? 5 : 3)
+    guard isUnclean else { return #expect(effects == [.fetch(position(8, lastEpoch: 3), notBefore: nil)]) }
+    #expect(effects == [.stopFetching, .askLeaderOffsets(LeaderEpoch(5), notBefore: nil)])
+    let offsets = LeaderOffsets(leaderEpoch: LeaderEpoch(5), logStartOffset: .zero, logEndOffset: Offset(8))
+    #expect(follower.does(.leaderOffsetsLearned(offsets)) == [.restart(at: .zero)])
+    #expect(follower.does(.restarted(at: .zero)) == [.fetch(position(0), notBefore: nil)])
+    #expect(follower.follow(3, epoch: 6, version: 11, unclean: 5) == [.fetch(position(0, epoch: 6), notBefore: nil)])
+  }
+
   @Test("It asks from its end, appends what comes, and asks on")
   func fetches() {
     var follower = FollowerHarness()

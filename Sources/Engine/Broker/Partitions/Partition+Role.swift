@@ -91,6 +91,9 @@ extension Partition {
       LogStartRecorder(self).storeIfNeeded(&state)
     }
     state.replica.follow(registration)
+    if registration.uncleanLeaderEpoch > state.replica.follower?.uncleanLeaderEpoch ?? .unknown, state.log.isIncompleteCopy {
+      self.handle(Follower.Input.copyFoundIncomplete, &state, &effects)
+    }
     self.handle(Follower.Input.registrationChanged(registration), &state, &effects)
     return nil
   }

@@ -234,10 +234,13 @@ struct FollowerLogWriter: Sendable {
         } else if !self.environment.makes(.keepsDivergingTail) {
           try log.truncate(to: offset, now: now)
         }
-      case .restart(let offset): try log.truncateFully(to: offset, now: now)
+      case .restart(let offset):
+        try log.truncateFully(to: offset, now: now)
+        try log.endDownload()
       case .skipRemoteLog(let start):
         guard let summary = RemoteLogSummary(text: start.summary) else { return invariant(false, "the fetcher has parsed the summary") }
         try log.restart(after: summary, producers: start.producers, now: now)
+        try log.endDownload()
       }
     } finish: { cut, failure, state, effects in
       if failure == nil { LogStartRecorder(self.partition).noteCut(&state) }

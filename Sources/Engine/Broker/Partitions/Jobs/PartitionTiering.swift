@@ -27,7 +27,7 @@ struct PartitionTiering: Sendable {
   /// Runs under the lock, whenever the role or the configuration changes.
   func attachIfNeeded(_ state: inout Partition.State) {
     guard state.tiering.remote == nil,
-      state.log.isTiered || state.log.config.deletesRemoteLog || state.log.config.backup != nil || state.log.isPartial
+      state.log.isTiered || state.log.config.deletesRemoteLog || state.log.config.backup != nil || state.log.isDownloading
     else { return }
     state.tiering.inheritedEnd = state.log.logEndOffset
     state.tiering.remote = self.partition.surroundings.tiering.attach(self.partition, state.log)
@@ -62,7 +62,7 @@ struct PartitionTiering: Sendable {
       log.truncationOffset = state.log.isTiered ? state.settings.mirroring?.truncationOffsets[self.partition.key.partition] : nil
       log.fault = failure.map { TieringFault(.localDisk, "uploads or retention wait for a local file: \($0)") }
       (log.removedTombstonesEnd, log.removalCount) = (state.log.removedTombstonesEnd, state.log.compactionMarks?.removalCount ?? 0)
-      (log.compactedEnd, log.isPartial) = (state.log.compactedEnd, state.log.isPartial)
+      (log.compactedEnd, log.isPartial) = (state.log.notedCompactedEnd, state.log.isDownloading)
       if config.compaction != nil, state.log.hasRemoteRecords {
         let advice: String = "Set cleanup.policy=delete until the records before offset \(state.log.localLogStartOffset) are deleted"
         log.fault = TieringFault(.misconfigured, "the log is not compacted, because some records are only in the object store. \(advice)")
@@ -114,7 +114,7 @@ struct PartitionTiering: Sendable {
     let (end, unclean): (Offset, LeaderEpoch) = (state.log.logEndOffset, registration.uncleanLeaderEpoch)
     let wasResuming: Bool = state.tiering.election.take() != nil
     guard registration.leader == self.partition.node else { return false }
-    if MirrorTruncation(self.partition).offset(&state) == nil, state.role == .leader || !state.log.isPartial {
+    if MirrorTruncation(self.partition).offset(&state) == nil, state.role == .leader || !state.log.isDownloading {
       guard state.log.config.uploads != nil, state.role == .follower else { return false }
       // A compacted log is downloaded, and then replicated. Until `apus cluster restore` has seen its end, any replica can lack a part.
       let isRestored: Bool = state.log.config.restoreSource(of: self.partition.key.partition) != nil
@@ -143,7 +143,7 @@ struct PartitionTiering: Sendable {
     self.partition.withDetachedLog { state -> Void? in
       state.tiering.election?.registration.leaderEpoch == epoch && state.replica.ending == nil ? () : nil
     } work: { _, log throws(StorageError) in
-      try self.apply(change, to: &log, in: epoch, &inputs)
+      try self.apply(change, to: &log, &inputs)
     } finish: { _, failure, state, effects in
       fault = failure.map { TieringFault(.localDisk, "\($0)") }
       if state.log.state != .online { effects.failure = failure }
@@ -158,9 +158,7 @@ struct PartitionTiering: Sendable {
   }
 
   /// - Parameter inputs: gets what the follower machine must be told.
-  private func apply(
-    _ change: LogResumption, to log: inout PartitionLog, in epoch: LeaderEpoch, _ inputs: inout [Partition.Follower.Input]
-  ) throws(StorageError) {
+  private func apply(_ change: LogResumption, to log: inout PartitionLog, _ inputs: inout [Partition.Follower.Input]) throws(StorageError) {
     let now: Timestamp = self.partition.environment.wallClock()
     func cut(at offset: Offset) throws(StorageError) {
       guard offset < log.logEndOffset else { return }
@@ -177,7 +175,7 @@ struct PartitionTiering: Sendable {
       try log.endDownload()
     case .append(let batches, let offset, let backup, let removedEnd):
       let start: Offset = backup.lowerBound
-      if offset < log.logEndOffset { try log.beginDownload(upTo: backup.upperBound, in: epoch) }
+      if offset < log.logEndOffset { try log.beginDownload() }
       try cut(at: offset)
       if log.logEndOffset < offset, offset <= start {
         try log.truncateFully(to: offset, now: now)
@@ -188,7 +186,7 @@ struct PartitionTiering: Sendable {
       }
       // Also after a failure between two segments.
       defer { inputs.append(.appended(endOffset: log.logEndOffset, lastEpoch: Partition.lastEpoch(log))) }
-      _ = try log.appendAsFollower(batches, now: now)
+      _ = try log.appendAsFollower(batches, leaderEnd: backup.upperBound, now: now)
       try log.advanceLogStart(to: min(start, log.logEndOffset))
     }
   }

@@ -222,10 +222,12 @@ class ChangingCluster(Zones):
     def wait_for_syncs(self, *numbers):
         self.wait_for(lambda: not any(map(self.unsynced_segments, numbers)), f"brokers {numbers} have synced their records")
 
-    def wait_for_backup(self):
+    def wait_for_backup(self, end=None):
+        """Until it ends at this offset, or where the log does."""
+
         def is_complete():
             (row,) = json.loads(self.apus("topic", "describe", TOPIC, "--json").stdout)[0]["partitions"]
-            return row.get("tiering", {}).get("uploadedEndOffset", -1) == row["endOffset"]
+            return row.get("tiering", {}).get("uploadedEndOffset", -1) == (end or row["endOffset"])
 
         self.wait_for(is_complete, "the backup is complete")
 

@@ -70,15 +70,15 @@ def delete_records(node, before, timeout_ms=TIMEOUT_MS):
     return error(call(node, request).topics[0].partitions[0].error_code)
 
 
-def produce(node, records, timeout_ms=TIMEOUT_MS, transaction=None, timestamp=None):
-    """One batch with acks=all. Each record is "KEY:VALUE", or only "KEY" for a tombstone."""
+def produce(node, records, timeout_ms=TIMEOUT_MS, transaction=None, timestamp=None, acks=-1):
+    """One batch, by default with acks=all. Each record is "KEY:VALUE", or only "KEY" for a tombstone."""
     producer_id, epoch, sequence = (transaction.producer_id, transaction.epoch, transaction.sequence) if transaction else (-1, -1, -1)
     builder = DefaultRecordBatchBuilder(2, 0, bool(transaction), producer_id, epoch, sequence, 1 << 20)
     for offset, record in enumerate(records):
         key, _, value = record.encode().partition(b":")
         builder.append(offset, timestamp, key, value or None, [])
     request = producer.ProduceRequest[3](
-        transactional_id=transaction and transaction.name, acks=-1, timeout_ms=timeout_ms,
+        transactional_id=transaction and transaction.name, acks=acks, timeout_ms=timeout_ms,
         topic_data=[(TOPIC, [(0, bytes(builder.build()))])])
     return error(call(node, request).responses[0].partition_responses[0].error_code)
 
@@ -118,10 +118,8 @@ def committed_offset(node, group):
 class Transaction:
     """A transactional producer. Each step is repeated until it succeeds."""
 
-    name = "payments"
-
-    def __init__(self, cluster):
-        self.cluster = cluster
+    def __init__(self, cluster, name="payments"):
+        self.cluster, self.name = cluster, name
         response = self.ask(producer.InitProducerIdRequest[1](transactional_id=self.name, transaction_timeout_ms=600_000))
         self.producer_id, self.epoch, self.sequence = response.producer_id, response.producer_epoch, 0
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+import single_requests as requests
 from changing_cluster import NEW, happens_within
 from compacted_backups import (
     COMPACTED,
@@ -139,3 +140,75 @@ def test_the_topic_stops_being_backed_up_during_the_download(cluster, key, value
     cluster.restart(1)
     cluster.wait_for_isr(1, 2)
     cluster.expect_records([*padding, *NEW, "later:value"])
+
+
+def begin_download_on_one_of_three(cluster):
+    """Returns the records of broker 3, which is stopped. Broker 2 has replaced its own with the first part of the backup."""
+    padding = random_padding(20)
+    configs = {**COMPACTED, "cleanup.policy": "compact,delete", "retention.ms": -1, "min.insync.replicas": 1}
+    cluster.create_topic([1, 2, 3], configs, records=["deleted:value"])
+    write_padding(cluster, padding)
+    replace_backup_without(cluster, 3, 2)
+    begin_slow_replacement(cluster, 2, bytes_per_second=6_000)
+    cluster.wait_for(lambda: b"padding-1" in cluster.log_bytes(2), "a part is downloaded")
+    return ["deleted:value", *padding]
+
+
+def abandon_download(cluster, records):
+    """During an outage of the store. Broker 3 leads with its own records, and broker 2 follows it."""
+    cluster.stop(2)
+    del cluster.nodes[2].settings["remote.log.manager.fetch.max.bytes.per.second"]
+    cluster.alter("remote.log.copy.disable", "true")
+    elect_uncleanly(cluster, 3)
+    cluster.expect_records(records)
+    cluster.restart(2)
+    cluster.wait_for_isr(2, 3)
+
+
+def test_a_replica_that_abandoned_a_download_has_all_records_of_its_leader(cluster):
+    records = begin_download_on_one_of_three(cluster)
+    with outage(cluster):
+        abandon_download(cluster, records)
+        cluster.write(["later:value"])
+
+        cluster.stop(3)
+        cluster.expect_records([*records, "later:value"])
+
+
+def test_a_replica_that_abandoned_a_download_leads_while_the_store_is_down(cluster):
+    records = begin_download_on_one_of_three(cluster)
+    with outage(cluster):
+        abandon_download(cluster, records)
+
+        cluster.stop(3)
+        cluster.write(["later:value"])
+
+
+def test_a_replica_that_abandoned_a_download_does_not_revive_deleted_records(cluster):
+    records = begin_download_on_one_of_three(cluster)
+    with outage(cluster):
+        abandon_download(cluster, records)
+    assert requests.delete_records(cluster.nodes[3], 11) is None
+
+    cluster.stop(3)
+    cluster.write(["later:value"])
+    cluster.expect_records([*records[11:], "later:value"])
+
+
+def test_a_topic_becomes_tiered_after_a_leader_went_on_without_the_backup(cluster):
+    cluster.create_topic([1, 2], {**COMPACTED, "retention.ms": -1, "min.insync.replicas": 1}, records=["deleted:value"])
+    write_padding(cluster)
+    replace_backup_without(cluster, 2)
+    with outage(cluster):
+        cluster.alter("remote.log.copy.disable", "true")
+        elect_uncleanly(cluster, 2)
+        cluster.write(["later:value"])
+    records = ["deleted:value", *PADDING, "later:value"]
+    cluster.expect_records(records)
+
+    # The part of the backup that matches the leader's epochs has a gap where the leader has a record.
+    configs = ["cleanup.policy=delete", "remote.storage.enable=true", "remote.log.copy.disable=false", "local.retention.bytes=1"]
+    cluster.apus("topic", "alter", TOPIC, *(f"--config={each}" for each in configs))
+    cluster.close_segment()
+    cluster.wait_for(lambda: int(cluster.segments(2)[0].stem) > 0, "local retention")
+    cluster.expect_records(records)

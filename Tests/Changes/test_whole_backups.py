@@ -5,7 +5,7 @@ import pytest
 import single_requests as requests
 from changing_cluster import HOUR_MS, happens_within
 from compacted_backups import COMPACTED, objects, random_padding, restored_table, store_settings, stored_values, write_padding
-from single_requests import TOPIC
+from single_requests import TOPIC, Transaction
 
 DELETE_HORIZON = 0x40
 PADDING = random_padding(20)
@@ -100,3 +100,22 @@ def test_a_topic_that_becomes_tiered_lacks_a_key_that_was_removed_during_the_pas
     cluster.apus("topic", "alter", TOPIC, *(f"--config={each}" for each in configs))
     cluster.wait_for(lambda: int(cluster.segments(2)[0].stem) > 2, "local retention")
     cluster.expect_records(PADDING)
+
+
+def test_a_backup_advances_beside_an_open_transaction_after_a_damaged_checkpoint(backed_up_brokers):
+    cluster = backed_up_brokers(1, {})
+    cluster.create_topic([1], {"cleanup.policy": "compact"}, records=["first:value"])
+    cluster.wait_for_backup()
+    cluster.stop(1)
+    # The broker no longer knows how far it has compacted.
+    (cluster.nodes[1].data / "recovery-point-offset-checkpoint").write_text("garbage")
+    cluster.restart(1)
+    cluster.write(["second:value"])
+    cluster.wait_for_backup()
+
+    # The transactions overlap, so the last stable offset rises without reaching the end of the log.
+    earlier, later = Transaction(cluster, "earlier"), Transaction(cluster, "later")
+    earlier.write(["committed:value"])
+    later.write(["open:value"])
+    earlier.end(commit=True)
+    cluster.wait_for_backup(end=3)

@@ -1,0 +1,81 @@
+"""A replica has copied a part of a compacted log when an unclean election loses the records that caused its gaps. It fills them."""
+
+import pytest
+
+from changing_cluster import HOUR_MS, SMALL_SEGMENTS
+from compacted_backups import random_padding, stored_values, write_padding
+from single_requests import TOPIC
+
+CONFIGS = {"cleanup.policy": "compact", "min.insync.replicas": 1, **SMALL_SEGMENTS}
+# At the throttled rate, a copy takes 30 s.
+PADDING = random_padding(60)
+
+
+@pytest.fixture
+def cluster(brokers):
+    return brokers(4, {"replica.fetch.max.bytes": 4_096})
+
+
+def replace_value(cluster):
+    """Afterwards, the log of broker 1 has gaps where the key's earlier records were."""
+    cluster.write(["key:new"])
+    cluster.close_segment()
+    cluster.close_segment()
+    cluster.wait_for(lambda: stored_values(cluster, 1, b"key") == [b"new"], "the leader compacts")
+
+
+def throttle_copy(cluster):
+    cluster.configure("follower.replication.throttled.rate=3000")
+    cluster.alter("follower.replication.throttled.replicas", "0:3")
+
+
+def kill_leader_during_copy(cluster):
+    cluster.wait_for(lambda: b"padding-3" in cluster.log_bytes(3), "the copy has passed the gaps")
+    cluster.kill(1)
+    cluster.configure("follower.replication.throttled.rate=100000000")
+
+
+def let_the_copy_lead(cluster):
+    cluster.wait_for_isr(2, 3)
+    cluster.write(["later:value"])
+    cluster.stop(2)
+    assert cluster.wait_for_leader() == 3
+
+
+def test_a_new_replica_gets_a_value_whose_replacement_is_lost(cluster):
+    cluster.create_topic([1, 2], CONFIGS, records=["key:old"])
+    write_padding(cluster, PADDING)
+    cluster.stop(2)
+    replace_value(cluster)
+    throttle_copy(cluster)
+    cluster.reassign(1, 2, 3)
+    kill_leader_during_copy(cluster)
+
+    cluster.restart(2)
+    cluster.apus("cluster", "elect", "--unclean", "--topic", TOPIC)
+    assert cluster.wait_for_leader() == 2
+    let_the_copy_lead(cluster)
+    cluster.expect_records(["key:old", *PADDING, "later:value"])
+
+
+def test_a_returning_replica_gets_a_tombstone_whose_replacement_is_lost(cluster):
+    cluster.create_topic([1, 2, 3], CONFIGS | {"min.compaction.lag.ms": HOUR_MS}, records=["key:old"])
+    cluster.stop(3)
+    cluster.write(["key"])
+    write_padding(cluster, PADDING)
+    cluster.stop(2)
+    # Only broker 1 compacts.
+    cluster.alter("min.compaction.lag.ms", 0)
+    replace_value(cluster)
+    cluster.alter("min.compaction.lag.ms", HOUR_MS)
+    throttle_copy(cluster)
+    cluster.restart(3)
+    kill_leader_during_copy(cluster)
+
+    cluster.restart(2)
+    cluster.alter("unclean.leader.election.enable", "true")
+    assert cluster.wait_for_leader() == 2
+    cluster.alter("unclean.leader.election.enable", "false")
+    let_the_copy_lead(cluster)
+    cluster.write(["last:value"])
+    assert stored_values(cluster, 3, b"key")[-1:] == [None]

@@ -214,11 +214,14 @@ final class CheckpointStore: Sendable {
 
   /// Takes a recovery point, and a log start if it is higher, back before the log behind them is cut: durable when this
   /// returns, for a crash must not find a point that promises what is no longer there.
-  func lower(_ partition: TopicPartition, recoveryPoint: Offset, logStartOffset: Offset) throws(StorageError) {
+  ///
+  /// - Parameter keepsGapsEnd: the log may be an incomplete copy of a compacted one, which only that offset shows.
+  func lower(_ partition: TopicPartition, recoveryPoint: Offset, logStartOffset: Offset, keepsGapsEnd: Bool = false) throws(StorageError) {
+    let lowersGapsEnd: Bool = !keepsGapsEnd || self.hasUnknownGaps(partition)
     let mustWrite = self.tables.withLock { tables in
       if recoveryPoint < tables.recoveryPoints.offsets[partition] ?? .zero { tables.recoveryPoints.set(recoveryPoint, of: partition) }
       if recoveryPoint < tables.compactedEnds.offsets[partition] ?? .zero { tables.compactedEnds.set(recoveryPoint, of: partition) }
-      if recoveryPoint < tables.gapsEnds.offsets[partition] ?? .zero { tables.gapsEnds.set(recoveryPoint, of: partition) }
+      if lowersGapsEnd, recoveryPoint < tables.gapsEnds.offsets[partition] ?? .zero { tables.gapsEnds.set(recoveryPoint, of: partition) }
       if recoveryPoint < tables.removedTombstones.offsets[partition] ?? .zero { tables.removedTombstones.set(recoveryPoint, of: partition) }
       if logStartOffset < tables.logStartOffsets.offsets[partition] ?? .zero { tables.logStartOffsets.set(logStartOffset, of: partition) }
       return tables.writtenRecoveryPoints[partition] ?? .zero > recoveryPoint

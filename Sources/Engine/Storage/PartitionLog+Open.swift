@@ -99,7 +99,9 @@ extension PartitionLog {
     if !wasClean { try AdoptedLog.checkpointClosedSegments(of: &log) }
     // If what was synced is missing: were the point left beyond the end, it would vouch for what is appended there next. Asked of the
     // file and not of the table in memory, which an attempt before this one may have changed without coming to write it.
-    try store.checkpoints.lower(topicPartition, recoveryPoint: log.logEndOffset, logStartOffset: log.logStartOffset)
+    try store.checkpoints.lower(
+      topicPartition, recoveryPoint: log.logEndOffset, logStartOffset: log.logStartOffset,
+      keepsGapsEnd: config.compaction != nil || log.compactionMarks != nil)
     log.segments.finishOpening()
     log.durability.finishOpening(start: log.localLogStartOffset, end: log.logEndOffset)
     if let topicID { try log.completeMetadata(topicID) }

@@ -16,6 +16,8 @@ public struct PartitionRegistration: Hashable, Sendable {
   public var eligibleLeaderReplicas: [NodeID] = []
   /// No leader has reported to the controller since an unclean election (KIP-704).
   public var isRecovering: Bool = false
+  /// The leader recovers from an election that did not choose among former members of the ISR, so its log may be of an older history.
+  public var isUncleanChoice: Bool = false
   /// A new leader hides its records below this offset, because others have deleted them.
   public var electedLogStart: Offset = .zero
 

@@ -62,6 +62,8 @@ public struct LocalLog: Hashable, Sendable {
   public var compactedEnd: Offset = .zero
   /// A download has cut the log, and has not ended.
   public var isPartial: Bool = false
+  /// It resumes after an unclean election. If it is empty, nothing shows in which history its records were deleted.
+  public var isUncleanChoice: Bool = false
   /// A resync removes the records from here on.
   public var truncationOffset: Offset?
 

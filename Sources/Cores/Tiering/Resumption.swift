@@ -27,12 +27,13 @@ struct Resumption: Sendable {
     let isEmpty: Bool = log.lineage.start == log.lineage.end
     // The disks were rolled back. The uploads are set aside, so that the records of both histories stay.
     let isForked: Bool = stored.trustedEnd != nil || stored.epochs.latestEpoch ?? .unknown > self.epoch
-    guard Self.isAhead(stored, of: log.lineage), isEmpty || !isForked && !mutant.is(.ignoresUploadedRecords) else {
+    let yieldsToStore: Bool = isEmpty && log.isUncleanChoice && !stored.isEmpty
+    guard yieldsToStore || Self.isAhead(stored, of: log.lineage), isEmpty || !isForked && !mutant.is(.ignoresUploadedRecords) else {
       return .request(.lead(self.epoch, truncatingTo: nil))
     }
     if !stored.isEmpty {
       // DeleteRecords does not wait for the store, and the manifest's start is about to replace the log's.
-      let sharesStart: Bool = !isForked && (isEmpty || stored.matchingEnd(of: log.lineage) > log.lineage.start)
+      let sharesStart: Bool = !isForked && !yieldsToStore && (isEmpty || stored.matchingEnd(of: log.lineage) > log.lineage.start)
       if log.lineage.start > stored.startOffset, sharesStart, !log.isPartial {
         var wanted: RemoteManifest = stored
         wanted.advanceStart(to: log.lineage.start)
@@ -50,8 +51,8 @@ struct Resumption: Sendable {
     }
     // Records that the log gives up may have replaced earlier values of their keys. And the backup may lack tombstones that it needs.
     let common: Offset = stored.matchingEnd(of: log.lineage)
-    let start: Offset =
-      common < max(log.lineage.end, stored.removedTombstonesEnd) ? stored.startOffset : max(stored.startOffset, common)
+    let isWhole: Bool = yieldsToStore || common < max(log.lineage.end, stored.removedTombstonesEnd)
+    let start: Offset = isWhole ? stored.startOffset : max(stored.startOffset, common)
     if start < log.lineage.end, !isEmpty, !self.isVerified { return .request(.verify(stored)) }
     return .request(.download(stored, from: self.downloadedEnd ?? start, self.epoch))
   }

@@ -156,8 +156,9 @@ public struct TieringMachine: Sendable {
   /// A topic that has become tiered first replaces an outdated backup. One commit does that, because followers may rely on the old one.
   private func uploadsInPasses(_ log: LocalLog) -> Bool {
     if log.config.backup != nil { return true }
-    return log.config.tiering != nil && !log.config.deletesRemoteLog
-      && self.manifest?.missesTombstones(of: log.lineage, removedBelow: log.removedTombstonesEnd) == true
+    guard log.config.tiering != nil, !log.config.deletesRemoteLog, let stored = self.manifest else { return false }
+    return stored.missesTombstones(of: log.lineage, removedBelow: log.removedTombstonesEnd)
+      || stored.usableEnd(for: log.lineage) < stored.matchingEnd(of: log.lineage)
   }
 
   /// Tiering may have been turned off and on again in changes that a follower read together. Its manifest then names deleted objects.
@@ -304,7 +305,7 @@ public struct TieringMachine: Sendable {
     // An earlier leader deleted records, and this one has not heard of it.
     let sharesStart: Bool = stored.matchingEnd(of: log.lineage) > stored.startOffset
     Self.advanceStart(of: &log, to: min(stored.startOffset, sharesStart ? log.highWatermark : log.lineage.localStart), &effects)
-    let end: Offset = stored.usableEnd(for: log.lineage)
+    let end: Offset = stored.matchingEnd(of: log.lineage)
     if end < log.lineage.localStart { throw .missing(end..<log.lineage.localStart) }
 
     wanted.advanceStart(to: log.lineage.start)

@@ -377,6 +377,20 @@ private struct Replica {
     #expect(backup.next(RemoteManifest(), leader.log, dueEnd: Offset(55)) != nil)
   }
 
+  @Test(arguments: [50, 200], [true, false])
+  func anEmptiedLogDeletesUploadsOnlyIfItWasAFormerMember(start: Int64, isUnclean: Bool) throws {
+    var (store, successor) = (self.uploaded().0, Replica(end: 10))
+    store.manifest?.producers = ProducerTable()
+    let stored = try #require(store.manifest)
+    successor.log.lineage = LogLineage(start: Offset(start), localStart: Offset(start), end: Offset(start), epochs: LeaderEpochCache())
+    successor.log.isUncleanChoice = isUnclean
+    switch Resumption(epoch: LeaderEpoch(2)).next(stored, successor.log, markerID: { stored.revision }, mutant: nil) {
+    case .commit(let manifest): #expect(!isUnclean && start == 50 && manifest.startOffset == Offset(50))
+    case .request(.lead): #expect(!isUnclean && start == 200)
+    case .request(let request): #expect(isUnclean && request == .resume(stored.summary, nil, LeaderEpoch(2)))
+    }
+  }
+
   @Test func aGapIsReportedAndNothingIsWritten() {
     var (store, leader) = (Store(), Replica(localStart: 50, end: 85))
     leader.tick(&store)

@@ -63,6 +63,7 @@ struct PartitionTiering: Sendable {
       log.fault = failure.map { TieringFault(.localDisk, "uploads or retention wait for a local file: \($0)") }
       (log.removedTombstonesEnd, log.removalCount) = (state.log.removedTombstonesEnd, state.log.compactionMarks?.removalCount ?? 0)
       (log.compactedEnd, log.isPartial) = (state.log.notedCompactedEnd, state.log.isDownloading)
+      log.isUncleanChoice = state.tiering.election?.registration.isUncleanChoice == true
       if config.compaction != nil, state.log.hasRemoteRecords {
         let advice: String = "Set cleanup.policy=delete until the records before offset \(state.log.localLogStartOffset) are deleted"
         log.fault = TieringFault(.misconfigured, "the log is not compacted, because some records are only in the object store. \(advice)")

@@ -51,6 +51,12 @@ def compact_away(cluster, matches):
     cluster.wait_for_backup()
 
 
+def elect_uncleanly(cluster, number):
+    cluster.restart(number)
+    cluster.apus("cluster", "elect", "--unclean", "--topic", TOPIC)
+    assert cluster.wait_for_leader() == number
+
+
 @contextmanager
 def paused(cluster):
     running = [number for number, node in cluster.nodes.items() if node.is_running]

@@ -42,7 +42,8 @@ def let_the_copy_lead(cluster):
     assert cluster.wait_for_leader() == 3
 
 
-def test_a_new_replica_gets_a_value_whose_replacement_is_lost(cluster):
+@pytest.mark.parametrize("interruption", [None, "stop", "kill"], ids=["running", "stopped", "killed"])
+def test_a_new_replica_gets_a_value_whose_replacement_is_lost(cluster, interruption):
     cluster.create_topic([1, 2], CONFIGS, records=["key:old"])
     write_padding(cluster, PADDING)
     cluster.stop(2)
@@ -50,6 +51,9 @@ def test_a_new_replica_gets_a_value_whose_replacement_is_lost(cluster):
     throttle_copy(cluster)
     cluster.reassign(1, 2, 3)
     kill_leader_during_copy(cluster)
+    if interruption:
+        getattr(cluster, interruption)(3)
+        cluster.restart(3)
 
     cluster.restart(2)
     cluster.apus("cluster", "elect", "--unclean", "--topic", TOPIC)
@@ -58,7 +62,8 @@ def test_a_new_replica_gets_a_value_whose_replacement_is_lost(cluster):
     cluster.expect_records(["key:old", *PADDING, "later:value"])
 
 
-def test_a_returning_replica_gets_a_tombstone_whose_replacement_is_lost(cluster):
+@pytest.mark.parametrize("misses_election", [False, True], ids=["running", "stopped"])
+def test_a_returning_replica_gets_a_tombstone_whose_replacement_is_lost(cluster, misses_election):
     cluster.create_topic([1, 2, 3], CONFIGS | {"min.compaction.lag.ms": HOUR_MS}, records=["key:old"])
     cluster.stop(3)
     cluster.write(["key"])
@@ -71,11 +76,15 @@ def test_a_returning_replica_gets_a_tombstone_whose_replacement_is_lost(cluster)
     throttle_copy(cluster)
     cluster.restart(3)
     kill_leader_during_copy(cluster)
+    if misses_election:
+        cluster.stop(3)
 
     cluster.restart(2)
     cluster.alter("unclean.leader.election.enable", "true")
     assert cluster.wait_for_leader() == 2
     cluster.alter("unclean.leader.election.enable", "false")
+    if misses_election:
+        cluster.restart(3)
     let_the_copy_lead(cluster)
     cluster.write(["last:value"])
     assert stored_values(cluster, 3, b"key")[-1:] == [None]

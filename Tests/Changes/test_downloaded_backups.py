@@ -8,6 +8,7 @@ from compacted_backups import (
     COMPACTED,
     PADDING,
     compact_away,
+    elect_uncleanly,
     objects,
     outage,
     random_padding,
@@ -56,12 +57,6 @@ def replace_backup_without(cluster, *absent):
     cluster.wait_for(is_replaced, "the backup is replaced")
     cluster.wait_for(lambda: not any(each.exists() for each in old), "the old objects are deleted")
     cluster.stop(1)
-
-
-def elect_uncleanly(cluster, number):
-    cluster.restart(number)
-    cluster.apus("cluster", "elect", "--unclean", "--topic", TOPIC)
-    assert cluster.wait_for_leader() == number
 
 
 def begin_slow_replacement(cluster, number, bytes_per_second):

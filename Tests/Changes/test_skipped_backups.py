@@ -1,0 +1,114 @@
+"""A compacted topic has become tiered, and a replica has its first records only in the former backup. It serves them when it leads."""
+
+import pytest
+
+from changing_cluster import HOUR_MS
+from compacted_backups import COMPACTED, PADDING, elect_uncleanly, objects, outage, store_settings, stored_values, write_padding
+from single_requests import TOPIC
+
+CONFIGS = {**COMPACTED, "retention.ms": -1, "min.insync.replicas": 1}
+
+
+@pytest.fixture
+def cluster(brokers, tmp_path):
+    cluster = brokers(4, store_settings(tmp_path / "store"))
+    cluster.store = tmp_path / "store"
+    return cluster
+
+
+def alter_together(cluster, *configs):
+    cluster.apus("topic", "alter", TOPIC, *(f"--config={each}" for each in configs))
+
+
+def local_start(cluster, number):
+    return int(cluster.segments(number)[0].stem)
+
+
+def manifest(cluster):
+    return next(cluster.store.rglob("manifest")).read_bytes()
+
+
+def back_up_compacted_log(cluster):
+    """Copying is disabled until broker 1 has removed the key's old value."""
+    cluster.wait_for(lambda: stored_values(cluster, 1, b"key") == [b"new"], "the leader compacts")
+    cluster.alter("remote.log.copy.disable", "false")
+    cluster.wait_for_backup()
+
+
+def become_tiered(cluster):
+    """Broker 1 deletes about the first half of the padding from its disk."""
+    kept = len(cluster.log_bytes(1)) - 15_000
+    alter_together(cluster, "cleanup.policy=delete", "remote.storage.enable=true", f"local.retention.bytes={kept}")
+    cluster.wait_for(lambda: local_start(cluster, 1) > 2, "local retention")
+
+
+def disable_copying(cluster):
+    alter_together(cluster, "remote.log.copy.disable=true", "local.retention.bytes=-2")
+
+
+@pytest.mark.parametrize("reaches_store", [False, True], ids=["store-down", "copy-disabled"])
+def test_a_new_replica_gets_a_value_that_the_backup_lacks_after_an_unclean_election(cluster, reaches_store):
+    cluster.create_topic([1, 2], CONFIGS | {"remote.log.copy.disable": "true"}, records=["key:old"])
+    write_padding(cluster)
+    cluster.stop(2)
+    cluster.write(["key:new"])
+    cluster.close_segment()
+    cluster.close_segment()
+    back_up_compacted_log(cluster)
+    become_tiered(cluster)
+    cluster.reassign(1, 2, 3)
+    cluster.wait_for_isr(1, 3)
+    assert local_start(cluster, 3) > 0
+    cluster.stop(3, 1)
+    old = manifest(cluster)
+
+    with outage(cluster):
+        disable_copying(cluster)
+        elect_uncleanly(cluster, 2)
+        cluster.write(["later:value"])
+        cluster.restart(3)
+        cluster.wait_for_isr(2, 3)
+        cluster.expect_records(["key:old", *PADDING, "later:value"])
+        if not reaches_store:
+            cluster.stop(2)
+    if reaches_store:
+        cluster.wait_for(lambda: manifest(cluster) != old, "the leader gives up the records that it lacks")
+        cluster.stop(2)
+
+    assert cluster.wait_for_leader() == 3
+    cluster.write(["last:value"])
+    cluster.expect_records(["key:old", *PADDING, "later:value", "last:value"])
+
+
+@pytest.mark.long
+def test_a_damaged_last_object_does_not_cost_a_follower_the_earlier_ones(cluster):
+    cluster.create_topic([1, 2], CONFIGS | {"min.compaction.lag.ms": HOUR_MS}, records=["key:old"])
+    cluster.write(["key:new"])
+    write_padding(cluster)
+    cluster.wait_for_backup()
+    # The last object is uploaded after the compaction, and its records stay on both disks.
+    cluster.alter("remote.log.copy.disable", "true")
+    tail = [f"tail-{number}:" + "t" * 1_500 for number in range(6)]
+    write_padding(cluster, tail)
+    cluster.alter("min.compaction.lag.ms", 0)
+    back_up_compacted_log(cluster)
+    cluster.stop(2)
+    become_tiered(cluster)
+    disable_copying(cluster)
+    with objects(cluster)[-1].open("r+b") as file:
+        file.seek(40)
+        file.write(b"damaged!")
+    cluster.restart(2)
+    cluster.wait_for_isr(1, 2)
+    old = manifest(cluster)
+
+    # Broker 2, which has the whole log, finds the damage when it leads.
+    cluster.stop(1)
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.wait_for(lambda: manifest(cluster) != old, "the leader gives up the damaged object")
+    cluster.stop(2)
+
+    assert cluster.wait_for_leader() == 1
+    cluster.write(["last:value"])
+    cluster.expect_records(["key:new", *PADDING, *tail, "last:value"], ignored=["key:old"])

@@ -125,6 +125,11 @@ REGRESSIONS = [
     (9341706, "--nodes 1 --seconds 30 --faults all --load varied --conditions log-dirs,retention,telemetry,tiered-storage"),
     (9341831,
      "--nodes 1 --seconds 26 --faults all --load varied --conditions log-dirs,mirror,retention,share-groups,tiered-storage,tokens"),
+    # The checker missed a retention.ms that applied for 50 ms.
+    (9343182, "--nodes 3 --seconds 30 --roles separate --faults all --load varied --conditions changes,mistakes,racks,security,tokens"),
+    (9343268, "--nodes 3 --seconds 45 --roles separate --faults all --load varied --conditions changes,silent-host"),
+    # A starting broker whose connections were refused repeated its first address command, which the checker took for a return.
+    (9343308, "--nodes 3 --seconds 26 --faults all --load mixed --conditions floating-addresses"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = [

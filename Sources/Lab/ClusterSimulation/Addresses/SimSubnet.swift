@@ -115,7 +115,11 @@ final class SimSubnet: Sendable {
       _ = host.environment.schedule(after: .milliseconds(1)) { done(true) }
       return
     }
-    if node == owner, let heir = address.moving.subtracting([node]).min() { self.violate("returns while broker \(heir) moves it", owner) }
+    // A refusal passes for a death. Such an owner may repeat an earlier command before it has read of its heir, which is no return.
+    let isRepeat: Bool = effect.order.version < address.version && host.node.settings.disturbances.wasRefused(node, at: world.now)
+    if node == owner, !isRepeat, let heir = address.moving.subtracting([node]).min() {
+      self.violate("returns while broker \(heir) moves it", owner)
+    }
     address.moving.insert(node)
     // The command outlives its broker.
     let succeeds: Bool = world.draw(0...9) > 0 || world.now - .origin > host.node.settings.plan.calm + host.node.settings.plan.trouble

@@ -49,6 +49,7 @@ final class ChangeCheck: Sendable {
     var lossAt: Instant = .origin
     /// The brokers whose log was deleted, and that have not joined an ISR with a leader since.
     var lostLogs: [NodeID] = []
+    var lookedOffset: Offset = .unknown
     var unsyncedAt: Instant = .origin
     var acknowledgedAt: Instant = .origin
   }
@@ -181,8 +182,18 @@ final class ChangeCheck: Sendable {
 
   // MARK: - Replicas
 
+  /// A config can come and go between two looks.
+  func noteConfigChange() {
+    self.state.withLock { state in
+      let images: [MetadataImage] = state.brokers.compactMap { $0.life?.broker?.controller.image }
+      guard let image = images.max(by: { $0.offset < $1.offset }), image.offset > state.lookedOffset else { return }
+      state.rights.note(image, brokers: state.brokers, now: self.now)
+    }
+  }
+
   func look(at image: MetadataImage) {
     self.state.withLock { state in
+      state.lookedOffset = image.offset
       let topicID: KafkaUUID? = image.topicID(Self.partition.topic)
       if topicID != state.topicID {
         (state.topicID, state.records, state.deletedEnd, state.lossEpoch, state.lossAt) = (topicID, [], .zero, .unknown, self.now)

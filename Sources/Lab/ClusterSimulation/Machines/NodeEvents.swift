@@ -56,6 +56,7 @@ struct NodeEvents: BrokerEvents {
       let applied: KafkaUUID? = self.node.life?.broker?.appliedImage.topicID(partition.topic)
       guard let topicID = self.node.ledger.topicID(of: partition, on: self.node.id) ?? applied else { return }
       self.node.ledger.isInSync(TopicIDPartition(topicID, partition.partition), in: epoch, replicas)
+    case .topicConfigChanged(ChangeCheck.partition.topic): self.node.settings.changeCheck?.noteConfigChange()
     case .replicaGivenUp: self.node.board.count(.replicaGivenUp)
     case .logDirectoryFailed: self.node.board.count(.directoryFailed)
     case .replicaHeld: self.node.board.count(.heldReplica)

@@ -151,9 +151,10 @@ extension LeaderMachine {
     self.propose({ $0.isInSync || joining.contains($0.node) }, .caughtUp(joining), into: &effects)
   }
 
-  /// Every proposal ends the recovery, but an only replica makes no other. Its later elections would all count as unclean.
+  /// Every proposal ends the recovery, but an only replica makes no other. Its later elections would all count as unclean. Nor may an
+  /// unclean leader wait for a follower: after its crash, what it has deleted would be taken for another history's deletion.
   mutating func reportRecovery(into effects: inout [Effect]) {
-    guard self.followers.isEmpty, self.pending == nil, self.resignation == nil, !self.isCatchingUp else { return }
+    guard self.followers.isEmpty || self.isUncleanChoice, self.pending == nil, self.resignation == nil, !self.isCatchingUp else { return }
     self.propose({ $0.isInSync }, .recovered, into: &effects)
   }
 

@@ -147,6 +147,7 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
   public internal(set) var lacksRacks: Bool = false
   var hasBegun = false
   var isRecovering: Bool
+  let isUncleanChoice: Bool
   var announcedEpoch: PartitionEpoch = PartitionEpoch(-1)
   var eligibleReplicas: [NodeID]
   /// A deletion up to here may have been acknowledged, so a replica joins the ISR only with this log start offset.
@@ -178,7 +179,7 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     self.settings = settings
     self.log = log
     self.epochStartOffset = log.logEndOffset
-    self.isRecovering = registration.isRecovering
+    (self.isRecovering, self.isUncleanChoice) = (registration.isRecovering, registration.isUncleanChoice)
     self.eligibleReplicas = registration.eligibleLeaderReplicas
     self.deletedEnd = log.logStartOffset
     self.assignedReplicas = registration.assignedReplicas

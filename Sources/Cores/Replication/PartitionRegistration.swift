@@ -18,6 +18,8 @@ public struct PartitionRegistration: Hashable, Sendable {
   public var isRecovering: Bool = false
   /// The leader recovers from an election that did not choose among former members of the ISR, so its log may be of an older history.
   public var isUncleanChoice: Bool = false
+  /// The last leader epoch that such an election began.
+  public var uncleanChoiceEpoch: LeaderEpoch = .unknown
   /// A new leader hides its records below this offset, because others have deleted them.
   public var electedLogStart: Offset = .zero
 

@@ -33,7 +33,8 @@ extension PartitionRecord {
       targetReplicationFactor: image.targetReplicationFactor, adoptedLeaderEpoch: image.adoptedLeaderEpoch.rawValue,
       repairReason: image.repairReason?.rawValue ?? 0,
       suspectReplicas: image.suspectReplicas.isEmpty ? nil : numbers(image.suspectReplicas),
-      electedLogStart: image.electedLogStart.rawValue)
+      electedLogStart: image.electedLogStart.rawValue, uncleanChoiceEpoch: image.uncleanChoiceEpoch.rawValue,
+      isUncleanChoice: image.isUncleanChoice)
   }
 }
 
@@ -50,6 +51,7 @@ extension PartitionImage {
     self.lastKnownEligibleLeaderReplicas = nodes(record.lastKnownElr ?? [])
     self.reason = changeReason(record.reason)
     self.uncleanLeaderEpoch = LeaderEpoch(record.uncleanLeaderEpoch)
+    (self.uncleanChoiceEpoch, self.isUncleanChoice) = (LeaderEpoch(record.uncleanChoiceEpoch), record.isUncleanChoice)
     self.adoptedLeaderEpoch = LeaderEpoch(record.adoptedLeaderEpoch)
     // Only Kafka's snapshots have the default reason after an election.
     if self.reason == .created, record.leaderEpoch > 0 { (self.reason, self.adoptedLeaderEpoch) = (.unspecified, self.leaderEpoch) }

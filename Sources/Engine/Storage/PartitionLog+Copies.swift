@@ -4,10 +4,11 @@ import Model
 
 // A log that was copied only in part can lack both values of a compacted key: the one that was removed, and the one that replaced it.
 extension PartitionLog {
-  /// The log has gaps from its source, and may not have reached the records that replaced them. Gaps in the object store count too.
-  public var isIncompleteCopy: Bool {
-    self.isDownloading || self.copiedGapsEnd > self.logEndOffset || self.hasRemoteRecords && self.compactionMarks != nil
-  }
+  /// The log has gaps from its source, and has not reached the records that may have replaced them.
+  public var isIncompleteCopy: Bool { self.isDownloading || self.copiedGapsEnd > self.logEndOffset }
+
+  /// Its records in the object store may be compacted. It does not know up to where.
+  public var mayHaveRemoteGaps: Bool { self.hasRemoteRecords && self.compactionMarks != nil }
 
   private var copiedGapsEnd: Offset { self.store.checkpoints.copiedGapsEnd(of: self.topicPartition) }
 

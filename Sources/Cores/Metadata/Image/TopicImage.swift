@@ -13,9 +13,13 @@ public struct PartitionImage: Sendable, Hashable {
   public var leaderEpoch: LeaderEpoch
   public var partitionEpoch: PartitionEpoch
   public var leaderRecoveryState: LeaderRecoveryState = .recovered
+  /// No leader has recovered since `uncleanChoiceEpoch`. So even a former member's log may be of an abandoned history.
+  public var isUncleanChoice: Bool = false
   /// The last one that began with a leader of whom it was not known that it had all that was committed; `.unknown` if none did. Replicas
   /// that come back from before it may have to give up committed records.
   public var uncleanLeaderEpoch = LeaderEpoch.unknown
+  /// The last one that an unclean election began. Unlike `uncleanLeaderEpoch`, it leaves out the comparisons of former members.
+  public var uncleanChoiceEpoch: LeaderEpoch = .unknown
   /// The leader epoch in the Kafka snapshot that this was loaded from. Kafka does not record whether the elections up to it were clean.
   public var adoptedLeaderEpoch: LeaderEpoch = .unknown
   public var addingReplicas: [NodeID] = []
@@ -88,8 +92,10 @@ public struct PartitionImage: Sendable, Hashable {
       self.leaderEpoch = LeaderEpoch(self.leaderEpoch.rawValue + 1)
       if leader != .none, self.leaderRecoveryState == .recovering {
         (self.uncleanLeaderEpoch, self.electedLogStart) = (self.leaderEpoch, change.electedLogStart)
+        if change.reason == .uncleanElection { (self.uncleanChoiceEpoch, self.isUncleanChoice) = (self.leaderEpoch, true) }
       }
     }
+    if self.leaderRecoveryState == .recovered { self.isUncleanChoice = false }
     if self.inSyncReplicas.count > 1 { self.electedLogStart = .zero }
     // Kafka's controller and earlier releases do not know this list.
     if !self.suspectReplicas.isEmpty {

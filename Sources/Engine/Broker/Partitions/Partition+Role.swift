@@ -91,7 +91,9 @@ extension Partition {
       LogStartRecorder(self).storeIfNeeded(&state)
     }
     state.replica.follow(registration)
-    if registration.uncleanLeaderEpoch > state.replica.follower?.uncleanLeaderEpoch ?? .unknown, state.log.isIncompleteCopy {
+    if registration.uncleanLeaderEpoch > state.replica.follower?.uncleanLeaderEpoch ?? .unknown,
+      state.log.isIncompleteCopy || state.log.mayHaveRemoteGaps && registration.uncleanChoiceEpoch > Self.lastEpoch(state.log)
+    {
       self.handle(Follower.Input.copyFoundIncomplete, &state, &effects)
     }
     self.handle(Follower.Input.registrationChanged(registration), &state, &effects)

@@ -9,7 +9,7 @@ extension PartitionRegistration {
       inSyncReplicas: image.inSyncReplicas, uncleanLeaderEpoch: max(image.uncleanLeaderEpoch, image.adoptedLeaderEpoch))
     self.eligibleLeaderReplicas = image.eligibleLeaderReplicas
     self.isRecovering = image.leaderRecoveryState == .recovering
-    self.isUncleanChoice = self.isRecovering && image.reason != .lastKnownLeaderElection && image.reason != .mostCompleteLog
+    (self.isUncleanChoice, self.uncleanChoiceEpoch) = (image.isUncleanChoice, image.uncleanChoiceEpoch)
     self.electedLogStart = image.electedLogStart
   }
 }

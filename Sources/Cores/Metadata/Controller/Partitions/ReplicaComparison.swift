@@ -60,6 +60,8 @@ struct ReplicaComparison {
     guard let own = self.ends.first(where: { $0.replica == leader }), !mutates(self.state.mutant, .revivesDeletedRecords) else {
       return .zero
     }
+    // That member's start may be of an abandoned history.
+    if self.partition.isUncleanChoice { return .zero }
     // A resync reuses offsets, and a member may not have applied it yet.
     let members: [LogEnd] = self.ends.filter { self.partition.formerMembers.contains($0.replica) && $0.leaderEpoch >= self.resyncEpoch }
     let pending: Offset = self.partition.uncleanLeaderEpoch > self.resyncEpoch ? self.partition.electedLogStart : .zero

@@ -7,13 +7,19 @@ from changing_cluster import OLD
 from compacted_backups import elect_uncleanly, outage, store_settings
 
 SHARED = OLD[:10]
+TIERED = {"remote.storage.enable": "true"}
+BACKED_UP = {"cleanup.policy": "compact,delete"}
 
 
-@pytest.mark.parametrize("count", [120, 60], ids=["store-ends-above", "store-ends-below"])
-@pytest.mark.parametrize("configs", [{"remote.storage.enable": "true"}, {"cleanup.policy": "compact,delete"}], ids=["tiered", "backup"])
-def test_an_emptied_log_does_not_delete_the_uploads_of_a_later_leader(brokers, tmp_path, configs, count):
+@pytest.fixture
+def cluster(brokers, tmp_path):
     cluster = brokers(3, store_settings(tmp_path / "store"))
     cluster.store = tmp_path / "store"
+    return cluster
+
+
+def abandon_deletion(cluster, configs, count):
+    """Broker 1 empties its log. Broker 2 then leads and uploads records, which this returns. Both are down afterwards."""
     cluster.create_topic([1, 2], configs | {"retention.ms": -1, "min.insync.replicas": 1}, records=SHARED)
     cluster.wait_for_backup()
     cluster.stop(2)
@@ -29,8 +35,38 @@ def test_an_emptied_log_does_not_delete_the_uploads_of_a_later_leader(brokers, t
         cluster.write(uploaded[start:start + 30])
         cluster.wait_for_backup()
     cluster.kill(2)
+    return uploaded
+
+
+@pytest.mark.parametrize("count", [120, 60], ids=["store-ends-above", "store-ends-below"])
+@pytest.mark.parametrize("configs", [TIERED, BACKED_UP], ids=["tiered", "backup"])
+def test_an_emptied_log_does_not_delete_the_uploads_of_a_later_leader(cluster, configs, count):
+    uploaded = abandon_deletion(cluster, configs, count)
 
     elect_uncleanly(cluster, 1)
+    cluster.write(["later:value"])
+    cluster.wait_for_backup()
+    cluster.expect_records([*uploaded, "later:value"], ignored=SHARED)
+
+
+@pytest.mark.parametrize(
+    ("configs", "policy", "winner"),
+    [(TIERED, "fsync", 1), (TIERED, "os", 2), pytest.param(BACKED_UP, "os", 2, marks=pytest.mark.long)],
+    ids=["tiered-fsync", "tiered-os", "backup-os"],
+)
+def test_the_leader_with_the_emptied_log_is_killed_while_it_waits_for_the_store(cluster, configs, policy, winner):
+    uploaded = abandon_deletion(cluster, configs | {"flush.policy": policy}, 120)
+
+    with outage(cluster):
+        elect_uncleanly(cluster, 1)
+        cluster.wait_for_metadata()
+        cluster.kill(1)
+        cluster.restart(1)
+        # Under `os`, broker 1 may have lost records, so the controller waits for the other log.
+        if policy == "os":
+            cluster.restart(2)
+        assert cluster.wait_for_leader() == winner
+
     cluster.write(["later:value"])
     cluster.wait_for_backup()
     cluster.expect_records([*uploaded, "later:value"], ignored=SHARED)

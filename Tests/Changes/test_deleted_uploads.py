@@ -1,10 +1,11 @@
-"""A power loss does not undo DeleteRecords, although the object store still has the records and has not heard of the deletion."""
+"""A crash or power loss does not undo DeleteRecords, although the object store still has the records and has not heard of the deletion."""
 
 import pytest
 
 import single_requests as requests
 from changing_cluster import NEW, OLD, WITHOUT_SYNCS
 from compacted_backups import outage, store_settings
+from single_requests import TOPIC
 
 
 @pytest.mark.parametrize(
@@ -29,3 +30,34 @@ def test_all_replicas_lose_records_that_were_uploaded(brokers, tmp_path, configs
     cluster.restart(1, 2, 3)
     cluster.write(["later:value"])
     cluster.expect_records([*(OLD + NEW)[start:], "later:value"])
+
+
+@pytest.mark.parametrize(
+    ("configs", "change"),
+    [({"remote.storage.enable": "true"}, "restart"), ({"cleanup.policy": "compact,delete"}, "reassignment")],
+    ids=["tiered-restart", "backup-reassignment"],
+)
+def test_the_partition_changes_while_a_compared_leader_waits_for_the_store(brokers, tmp_path, configs, change):
+    cluster = brokers(3, store_settings(tmp_path / "store"))
+    cluster.store = tmp_path / "store"
+    cluster.create_topic([1, 2], WITHOUT_SYNCS | configs)
+    cluster.wait_for_backup()
+    with outage(cluster):
+        cluster.write(NEW)
+        assert requests.delete_records(cluster.nodes[1], len(OLD + NEW)) is None
+        for number in (1, 2):
+            cluster.pause(number)
+        cluster.kill(2, 1)
+        cluster.restart(1, 2)
+        leader = cluster.wait_for_leader()
+        if change == "restart":
+            cluster.stop(leader)
+            cluster.restart(leader)
+            cluster.wait_for_leader()
+        else:
+            cluster.reassign(1, 2, 3)
+        cluster.wait_for_metadata()
+
+    cluster.write(["later:value"])
+    cluster.expect_records(["later:value"])
+    assert cluster.read(TOPIC, "--format", "%o") == str(len(OLD + NEW))

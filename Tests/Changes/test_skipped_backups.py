@@ -1,5 +1,8 @@
 """A compacted topic has become tiered, and a replica has its first records only in the former backup. It serves them when it leads."""
 
+import os
+from contextlib import ExitStack
+
 import pytest
 
 from changing_cluster import HOUR_MS
@@ -112,3 +115,28 @@ def test_a_damaged_last_object_does_not_cost_a_follower_the_earlier_ones(cluster
     assert cluster.wait_for_leader() == 1
     cluster.write(["last:value"])
     cluster.expect_records(["key:new", *PADDING, *tail, "last:value"], ignored=["key:old"])
+
+
+def test_followers_keep_their_complete_logs_after_a_compared_election(cluster):
+    replicas = [1, 2, 3]
+    cluster.create_topic(replicas, CONFIGS | {"flush.policy": "os", "min.insync.replicas": 2}, records=["key:old"])
+    cluster.write(["key:new"])
+    write_padding(cluster)
+    cluster.close_segment()
+    cluster.wait_for(lambda: not any(b"old" in cluster.log_bytes(number) for number in replicas), "all replicas compact")
+    cluster.wait_for_backup()
+    become_tiered(cluster)
+    cluster.wait_for(lambda: all(local_start(cluster, number) > 2 for number in replicas), "local retention on the followers")
+    disable_copying(cluster)
+    cluster.write(["tail:value"])
+    for number in replicas:
+        cluster.pause(number)
+    cluster.kill(*reversed(replicas))
+
+    with ExitStack() as stack:
+        # A follower that discards its log soon has the same records again, but in other files.
+        files = [stack.enter_context(cluster.segments(number)[-1].open("rb")) for number in replicas]
+        cluster.restart(*replicas)
+        cluster.wait_for_isr(*replicas)
+        assert [file.name for file in files if os.fstat(file.fileno()).st_nlink == 0] == [], "these segments were deleted"
+    cluster.expect_records(["key:new", *PADDING, "tail:value"], ignored=["key:old"])

@@ -136,6 +136,10 @@ UNFIXED = [
     # A broker died before it had created a new partition's log, and restarted without one of its volumes. It cannot tell that the log
     # never existed, so it waits for `apus storage give-up` after the volume is back.
     (9330465, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,share-groups"),
+    (9344221, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,retention,share-groups"),
+    # Under flush.policy=os, a power loss took a new partition's only segment, but not its checkpointed high watermark. The broker takes
+    # the files for moved away, and keeps the replica offline.
+    (9344156, "--nodes 3 --seconds 30 --faults all --load mixed --conditions changes"),
 ]
 
 

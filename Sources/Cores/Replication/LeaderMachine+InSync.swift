@@ -154,7 +154,10 @@ extension LeaderMachine {
   /// Every proposal ends the recovery, but an only replica makes no other. Its later elections would all count as unclean. Nor may an
   /// unclean leader wait for a follower: after its crash, what it has deleted would be taken for another history's deletion.
   mutating func reportRecovery(into effects: inout [Effect]) {
-    guard self.followers.isEmpty || self.isUncleanChoice, self.pending == nil, self.resignation == nil, !self.isCatchingUp else { return }
+    // Below the minimum, the high watermark stays where it is.
+    let isDurable: Bool = self.log.durableEnd(self.settings.flushPolicy.durability) >= self.epochStartOffset
+    guard self.isUncleanChoice ? isDurable : self.followers.isEmpty && !self.isCatchingUp, self.pending == nil, self.resignation == nil
+    else { return }
     self.propose({ $0.isInSync }, .recovered, into: &effects)
   }
 

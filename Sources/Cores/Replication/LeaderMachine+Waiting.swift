@@ -142,6 +142,8 @@ extension LeaderMachine {
   /// Runs after every input while a deletion waits.
   mutating func completeDeletions(_ now: Instant, _ lease: BrokerLease, into effects: inout [Effect]) {
     guard self.holds(lease, at: now) else { return self.awaitLease(into: &effects) }
+    // Until the controller knows of the recovery, the next election would take this deletion for another history's.
+    if self.isRecovering, self.isUncleanChoice { return }
     let lowWatermark = self.lowWatermark
     for waiting in self.deletions where waiting.offset <= lowWatermark { effects.append(.acknowledge(waiting.token)) }
     self.deletions.removeAll { $0.offset <= lowWatermark }

@@ -55,7 +55,8 @@ struct ReplicaComparison {
     return isAmbiguous || self.ends.contains { self.knowsCommit($0, missingFrom: best) } ? nil : best.replica
   }
 
-  /// Where `leader` has to start its log, so that what the former members have deleted stays deleted. Zero if it does already.
+  /// Where `leader` has to start its log, so that what the former members have deleted stays deleted. Its own start may be higher,
+  /// but the object store's log can still replace it.
   func logStart(for leader: NodeID) -> Offset {
     guard let own = self.ends.first(where: { $0.replica == leader }), !mutates(self.state.mutant, .revivesDeletedRecords) else {
       return .zero
@@ -65,8 +66,7 @@ struct ReplicaComparison {
     // A resync reuses offsets, and a member may not have applied it yet.
     let members: [LogEnd] = self.ends.filter { self.partition.formerMembers.contains($0.replica) && $0.leaderEpoch >= self.resyncEpoch }
     let pending: Offset = self.partition.uncleanLeaderEpoch > self.resyncEpoch ? self.partition.electedLogStart : .zero
-    let start: Offset = min(members.map(\.startOffset).reduce(pending, max), own.endOffset)
-    return start > own.startOffset ? start : .zero
+    return min(members.map(\.startOffset).reduce(pending, max), own.endOffset)
   }
 
   /// The choice of an unclean election. Only an operator can choose a copy that a reassignment has not finished.

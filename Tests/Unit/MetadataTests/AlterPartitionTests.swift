@@ -38,6 +38,17 @@ import Testing
     #expect(cluster.partition.partitionEpoch == PartitionEpoch(1) && cluster.partition.inSyncReplicas == nodes(1, 2, 3))
   }
 
+  /// A sliced change fences the broker before it reaches every partition.
+  @Test func anUnchangedISRWithoutEpochsMayHaveAFencedMember() throws {
+    var cluster = try Cluster()
+    var fencing = BrokerRegistrationChange(NodeID(3), epoch: cluster.epoch(3))
+    fencing.isFenced = true
+    cluster.harness.commit([.brokerRegistrationChange(fencing)])
+    #expect(try cluster.code { $0.inSyncReplicas = nodes(1, 2, 3).map { .init($0) } } == .none)
+    #expect(try cluster.code { $0.inSyncReplicas = nodes(1, 3).map { .init($0) } } == .ineligibleReplica)
+    #expect(try cluster.code { $0.inSyncReplicas.append(.init(NodeID(3), cluster.epoch(3))) } == .ineligibleReplica)
+  }
+
   @Test func shrinkAndExpand() throws {
     var cluster = try Cluster()
     #expect(try cluster.harness.alter(cluster.id, [1, 2]) == .none)

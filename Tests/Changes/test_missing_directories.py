@@ -2,6 +2,7 @@
 
 import shutil
 from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
 
@@ -148,3 +149,17 @@ def test_an_outdated_disk_is_put_back_after_a_member_of_the_isr_was_refilled(bro
     cluster.elected_leader()
     cluster.restart(2, 3)
     cluster.expect_records(OLD + NEW)
+
+
+def test_a_new_log_is_durable_before_its_high_watermark(brokers):
+    """Otherwise a power loss leaves a high watermark without a log, which looks like a directory that was moved away."""
+    cluster = brokers(1, {"replica.high.watermark.checkpoint.interval.ms": 100})
+    cluster.create_topic([1], {"flush.policy": "os", "min.insync.replicas": 1})
+    node = cluster.nodes[1]
+    checkpoint = node.data / "replication-offset-checkpoint"
+
+    cluster.wait_for(lambda: checkpoint.exists() and f"{TOPIC} 0 {len(OLD)}" in checkpoint.read_text(), "the high watermark is stored")
+    synced = [line.partition(" ")[2] for line in Path(node.environment["SYNC_TRACE"]).read_text().splitlines()]
+    # The flush that syncs the names also syncs this file.
+    assert str((node.data / f"{TOPIC}-0" / "partition.metadata").resolve()) in synced
+    assert cluster.unsynced_segments(1)

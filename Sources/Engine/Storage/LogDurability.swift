@@ -30,6 +30,9 @@ struct LogDurability: Sendable {
   /// The topic ID for an entry in the write-ahead log; nil if the next flush has to sync files.
   var writeAheadTopicID: KafkaUUID? { self.unsyncedDirectories.isEmpty && !self.isExternal ? self.topicID : nil }
 
+  /// A power loss could take the log's directory, or all its segments.
+  var mayVanish: Bool { self.unsyncedDirectories.count > 1 }
+
   func needsFlush(upTo end: Offset) -> Bool { end > self.flushedOffset || !self.unsyncedDirectories.isEmpty || self.isMetadataUnsynced }
 
   /// The next flush syncs the segments and `directory`, and bypasses the write-ahead log.

@@ -168,6 +168,8 @@ public struct PartitionLog: Sendable {
   /// Bytes that a flush would make durable.
   public var unflushedByteCount: Int64 { self.segments.all.reduce(0) { $0 + ($1.byteCount - $1.syncedByteCount) } }
   public var hasUnflushed: Bool { self.flushedOffset < self.logEndOffset || !self.durability.unsyncedDirectories.isEmpty }
+  /// See `LogDurability.mayVanish`.
+  public var mayVanish: Bool { self.durability.mayVanish }
 
   /// What was repaired since the last call: for the operator's log.
   public mutating func takeNotices() -> [StorageNotice] { self.segments.takeNotices() }

@@ -177,8 +177,15 @@ struct PartitionFlusher: Sendable {
   /// For the directory's next checkpoints. Under the lock, as a deletion is: after that the name may be another topic's.
   func noteHighWatermark() {
     self.partition.withAttachedLog { state in
-      if state.log.state != .deleted {
-        self.partition.surroundings.directory.store.noteHighWatermark(state.highWatermark, of: self.partition.topicPartition)
+      let directory: ServedDirectory = self.partition.surroundings.directory
+      // A high watermark without a log means that somebody moved the files, and keeps the replica offline. So their names are synced first.
+      if state.log.state == .online, state.log.mayVanish, state.highWatermark > .zero,
+        state.settings.leader.flushPolicy.durability == .written
+      {
+        directory.syncer.request(self.partition, sealedOnly: true)
+        self.partition.noteChange(for: PeriodicJobs(only: .highWatermark), &state)
+      } else if state.log.state != .deleted {
+        directory.store.noteHighWatermark(state.highWatermark, of: self.partition.topicPartition)
       }
     }
   }

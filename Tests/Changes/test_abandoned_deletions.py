@@ -3,8 +3,8 @@
 import pytest
 
 import single_requests as requests
-from changing_cluster import OLD
-from compacted_backups import elect_uncleanly, outage, store_settings
+from changing_cluster import OLD, happens_within
+from compacted_backups import elect_uncleanly, objects, outage, store_settings
 
 SHARED = OLD[:10]
 TIERED = {"remote.storage.enable": "true"}
@@ -47,6 +47,24 @@ def test_an_emptied_log_does_not_delete_the_uploads_of_a_later_leader(cluster, c
     cluster.write(["later:value"])
     cluster.wait_for_backup()
     cluster.expect_records([*uploaded, "later:value"], ignored=SHARED)
+
+
+@pytest.mark.parametrize("count", [120, 60], ids=["store-ends-above", "store-ends-below"])
+@pytest.mark.parametrize("configs", [TIERED, BACKED_UP], ids=["tiered", "backup"])
+def test_a_leader_without_the_store_keeps_the_objects_of_a_later_leader(cluster, configs, count):
+    abandon_deletion(cluster, configs, count)
+    uploads = set(objects(cluster))
+
+    with outage(cluster):
+        elect_uncleanly(cluster, 1)
+        cluster.alter("remote.log.copy.disable", "true")
+        cluster.write(["later:value"])
+    cluster.alter("remote.log.copy.disable", "false")
+    cluster.wait_for_backup()
+
+    cluster.expect_records(["later:value"])
+    assert not happens_within(1, lambda: uploads - set(objects(cluster)))
+    assert f"end={len(SHARED) + count} from=0" in "".join(cluster.nodes[1].log)
 
 
 @pytest.mark.parametrize(

@@ -64,6 +64,8 @@ public struct LocalLog: Hashable, Sendable {
   public var isPartial: Bool = false
   /// It resumes after an unclean election. If it is empty, nothing shows in which history its records were deleted.
   public var isUncleanChoice: Bool = false
+  /// Of the last unclean election.
+  public var uncleanChoiceEpoch: LeaderEpoch = .unknown
   /// A resync removes the records from here on.
   public var truncationOffset: Offset?
 

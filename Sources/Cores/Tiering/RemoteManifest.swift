@@ -130,6 +130,20 @@ public struct RemoteManifest: Hashable, Sendable {
     }
   }
 
+  /// For a leader that has not read the store since an unclean election, and has none of its records. Its log start offset may be of an
+  /// abandoned history, so it deletes no upload. Nil for any other leader.
+  func setAsideIfUnrelated(to log: LocalLog) -> RemoteManifest? {
+    let start: Offset = log.lineage.start
+    guard !self.isEmpty, self.revision.epoch < log.uncleanChoiceEpoch, self.startOffset < start, start == log.lineage.localStart,
+      self.matchingEnd(of: log.lineage) == start, !log.isCopy, !log.config.deletesRemoteLog
+    else { return nil }
+    var wanted: RemoteManifest = self
+    let removed: [RemoteSegment] = wanted.truncate(to: .zero)
+    wanted.diverged += removed.filter { !$0.isRestored }
+    (wanted.startOffset, wanted.trustedEnd) = (start, nil)
+    return wanted
+  }
+
   /// Forgets the records from `offset` on, and returns the segments that have any.
   mutating func truncate(to offset: Offset) -> [RemoteSegment] {
     while let last = self.pages.last?.segments.last, last.endOffset > offset {

@@ -37,6 +37,7 @@ struct Resumption: Sendable {
       if log.lineage.start > stored.startOffset, sharesStart, !log.isPartial {
         var wanted: RemoteManifest = stored
         wanted.advanceStart(to: log.lineage.start)
+        wanted.diverged.removeAll { $0.endOffset <= log.lineage.start }
         return .commit(wanted)
       }
       guard let producers = stored.producers else { return .request(.findProducers(stored)) }

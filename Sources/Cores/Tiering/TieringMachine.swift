@@ -232,6 +232,7 @@ public struct TieringMachine: Sendable {
     // The topic may have stopped being backed up during the download.
     let isOnlyReading: Bool = log.isPartial && log.config.uploads == nil
     if log.role == .resuming(epoch) { return mayWrite || isOnlyReading ? self.resume(stored, log, epoch) : nil }
+    if mayWrite, let wanted = stored.setAsideIfUnrelated(to: log) { return self.commit(wanted, epoch) }
     if self.uploadsInPasses(log) { return mayWrite && !self.mutant.is(.skipsCompactedBackup) ? self.backUp(stored, log, epoch) : nil }
 
     if log.config.deletesRemoteLog, log.configOffset == nil { return nil }
@@ -317,7 +318,7 @@ public struct TieringMachine: Sendable {
     let oldest: Int64 = log.config.retentionAge.map { log.time.rawValue - $0.wholeMilliseconds } ?? .min
     wanted.diverged.removeAll { segment in
       let time: Timestamp = log.config.retainsFromArrival ? max(segment.retentionTime, segment.uploadTime) : segment.retentionTime
-      return segment.endOffset <= log.lineage.start || time.rawValue < oldest
+      return segment.endOffset <= log.lineage.start && stored.startOffset < log.lineage.start || time.rawValue < oldest
     }
     return wanted
   }
@@ -432,8 +433,9 @@ public struct TieringMachine: Sendable {
     if next.isEmpty || next.endOffset <= old.endOffset || self.backup != nil {
       self.garbage += old.objectNames(droppedBy: next, countMax: Self.garbageCountMax - self.garbage.count)
     }
-    if next.endOffset < old.endOffset, next.diverged.count > old.diverged.count {
-      effects.append(.diverged(next.endOffset..<old.endOffset))
+    if let first = next.diverged.dropFirst(old.diverged.count).first {
+      let start: Offset = next.isEmpty ? max(old.startOffset, first.baseOffset) : next.endOffset
+      if start < old.endOffset { effects.append(.diverged(start..<old.endOffset)) }
     }
     if !self.hasClaimed || self.garbage.count >= Self.garbageCountMax { self.sweeps = SweepSchedule() }
     self.check.noteCommit(of: next, after: old)

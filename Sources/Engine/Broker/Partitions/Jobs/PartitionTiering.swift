@@ -18,6 +18,7 @@ struct PartitionTiering: Sendable {
     fileprivate(set) var remote: RemotePartition?
     fileprivate var election: DeferredElection?
     fileprivate var inheritedEnd: Offset = .zero
+    fileprivate var uncleanChoiceEpoch: LeaderEpoch = .unknown
   }
 
   private let partition: Partition
@@ -64,6 +65,7 @@ struct PartitionTiering: Sendable {
       (log.removedTombstonesEnd, log.removalCount) = (state.log.removedTombstonesEnd, state.log.compactionMarks?.removalCount ?? 0)
       (log.compactedEnd, log.isPartial) = (state.log.notedCompactedEnd, state.log.isDownloading)
       log.isUncleanChoice = state.tiering.election?.registration.isUncleanChoice == true
+      log.uncleanChoiceEpoch = state.tiering.uncleanChoiceEpoch
       if config.compaction != nil, state.log.hasRemoteRecords {
         let advice: String = "Set cleanup.policy=delete until the records before offset \(state.log.localLogStartOffset) are deleted"
         log.fault = TieringFault(.misconfigured, "the log is not compacted, because some records are only in the object store. \(advice)")
@@ -111,6 +113,7 @@ struct PartitionTiering: Sendable {
 
   /// Runs under the lock, for every registration. Returns whether it names this replica, which has to resume before it leads.
   func defers(_ registration: PartitionRegistration, _ standings: () -> [BrokerStanding], _ state: inout Partition.State) -> Bool {
+    state.tiering.uncleanChoiceEpoch = registration.uncleanChoiceEpoch
     guard let remote = state.tiering.remote else { return false }
     let (end, unclean): (Offset, LeaderEpoch) = (state.log.logEndOffset, registration.uncleanLeaderEpoch)
     let wasResuming: Bool = state.tiering.election.take() != nil

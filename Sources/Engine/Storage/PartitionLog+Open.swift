@@ -96,6 +96,12 @@ extension PartitionLog {
     }
     try log.producers.open(&log.segments, wasClean: wasClean)
     log.epochs.truncate(toEnd: log.logEndOffset)
+    if log.logStartOffset == log.logEndOffset, log.logEndOffset > .zero, !files.isBeingEmptied, let first = epochs?.entries.first,
+      first.startOffset == log.logEndOffset
+    {
+      // An election can rank a log whose records were all deleted only by this.
+      log.epochs.begin(first.epoch, at: first.startOffset)
+    }
     if !wasClean { try AdoptedLog.checkpointClosedSegments(of: &log) }
     // If what was synced is missing: were the point left beyond the end, it would vouch for what is appended there next. Asked of the
     // file and not of the table in memory, which an attempt before this one may have changed without coming to write it.

@@ -49,7 +49,8 @@ struct ChangeSafetyTests {
 
     /// Each log is given as the ends of its leader epochs. Returns the leader afterwards.
     mutating func compare(
-      _ logs: KeyValuePairs<Int32, KeyValuePairs<Int32, Int64>>, isForced: Bool = false, starts: [Int32: Int64] = [:]
+      _ logs: KeyValuePairs<Int32, KeyValuePairs<Int32, Int64>>, isForced: Bool = false, starts: [Int32: Int64] = [:],
+      emptiedIn: Int32? = nil, committed: [Int32: Int64] = [:]
     ) -> Int32 {
       let ends = logs.map { node, epochs in
         var end = UncleanElections.LogEnd(
@@ -57,6 +58,8 @@ struct ChangeSafetyTests {
         for (epoch, offset) in epochs { end.epochEnds[LeaderEpoch(epoch)] = Offset(offset) }
         end.startOffset = Offset(starts[node] ?? 0)
         if epochs.isEmpty { (end.endOffset, end.highWatermark) = (end.startOffset, end.startOffset) }
+        if epochs.isEmpty, let emptiedIn { end.epochEnds[LeaderEpoch(emptiedIn)] = end.endOffset }
+        if let offset = committed[node] { end.highWatermark = Offset(offset) }
         return end
       }
       _ = try? self.harness.run(
@@ -113,6 +116,14 @@ struct ChangeSafetyTests {
     try cluster.fence(2, 3, 1)
     try cluster.restart(2, 3)
     #expect(cluster.compare([2: [0: 5], 3: [:]], isForced: true, starts: [3: 9]) == 3)
+  }
+
+  @Test(arguments: [(Int32?(1), Int64(3), Int32(1)), (nil, 3, -1), (0, 3, -1), (0, 5, 3)])
+  func aLongerLogWinsOverEmptiedMembersOnlyIfItContinuesThem(emptiedIn: Int32?, committed: Int64, leader: Int32) throws {
+    var cluster = try Cluster()
+    try cluster.fence(3, 2, 1)
+    try cluster.restart(2, 3, 1)
+    #expect(cluster.compare([1: [:], 2: [:], 3: [0: 9]], starts: [1: 5, 2: 5], emptiedIn: emptiedIn, committed: [3: committed]) == leader)
   }
 
   @Test func anEmptiedMemberIsAWitnessAfterAnEarlierComparison() throws {

@@ -68,7 +68,11 @@ final class ReplicaLogInfoApi: Sendable {
     return isNeeded
   }
 
+  /// Of an emptied log, the epoch that it has reached.
   private static func epochEnds(of log: PartitionLog) -> [EpochEnd] {
+    if log.logStartOffset == log.logEndOffset {
+      return log.leaderEpochs.epoch(at: log.logEndOffset).map { [EpochEnd(epoch: $0, endOffset: log.logEndOffset)] } ?? []
+    }
     let entries: [LeaderEpochCache.Entry] = log.leaderEpochs.entries.filter { $0.startOffset < log.logEndOffset }
     let ends: [Offset] = entries.dropFirst().map(\.startOffset) + [log.logEndOffset]
     return zip(entries, ends).suffix(UncleanElections.epochEndsMax).map { EpochEnd(epoch: $0.epoch, endOffset: $1) }

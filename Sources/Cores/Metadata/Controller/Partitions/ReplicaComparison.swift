@@ -23,7 +23,7 @@ struct ReplicaComparison {
   }
 
   /// The unconfirmed replica with the longest log. A majority must have responded, with every unconfirmed replica that runs, and none may
-  /// know of a commit that it lacks. So it takes more than one damaged disk to be misled.
+  /// know of a commit that it lacks. One damaged disk does not mislead this if another former member is among them.
   var confirmed: NodeID? {
     let awaited: [NodeID] = self.partition.awaitedReplicas
     guard awaited.allSatisfy(self.hasReported), !awaited.isEmpty || self.partition.isMajority(self.ends.map(\.replica)),
@@ -49,7 +49,7 @@ struct ReplicaComparison {
     }
     // If two logs continue the member's in different ways, either may be the one that was committed. An operator has to choose.
     let isAmbiguous: Bool = self.ends.contains { other in
-      self.extends(other, member) && (other.leaderEpoch, other.endOffset) != (best.leaderEpoch, best.endOffset)
+      self.mayExtend(other, member) && (other.leaderEpoch, other.endOffset) != (best.leaderEpoch, best.endOffset)
         && !self.extends(best, other) && !self.knowsCommit(best, missingFrom: other)
     }
     return isAmbiguous || self.ends.contains { self.knowsCommit($0, missingFrom: best) } ? nil : best.replica
@@ -110,7 +110,20 @@ struct ReplicaComparison {
 
   /// Whether `longer` has all of `other`, and more.
   private func extends(_ longer: LogEnd, _ other: LogEnd) -> Bool {
+    guard self.mayExtend(longer, other) else { return false }
+    // An emptied log has no record left to show whether the longer one has parted from it.
+    return !Self.isEmptied(other) || self.partition.formerMembers.contains(longer.replica) || longer.highWatermark >= other.endOffset
+  }
+
+  private static func isEmptied(_ log: LogEnd) -> Bool { log.leaderEpoch == .unknown && log.endOffset > .zero }
+
+  /// Whether nothing shows that `longer` has parted from `other`.
+  private func mayExtend(_ longer: LogEnd, _ other: LogEnd) -> Bool {
     guard longer.endOffset > other.endOffset, longer.leaderEpoch >= max(other.leaderEpoch, self.resyncEpoch) else { return false }
+    if Self.isEmptied(other), longer.leaderEpoch != .unknown, !self.partition.formerMembers.contains(longer.replica) {
+      // A later leader has given up what it has beyond the other.
+      if longer.leaderEpoch < other.epochEnds.keys.reduce(self.partition.uncleanChoiceEpoch, max) { return false }
+    }
     if other.leaderEpoch == .unknown || other.leaderEpoch == longer.leaderEpoch { return true }
     return longer.epochEnds[other.leaderEpoch].map { $0 >= other.endOffset } ?? false
   }

@@ -96,7 +96,7 @@ public struct PartitionImage: Sendable, Hashable {
       }
     }
     if self.leaderRecoveryState == .recovered { self.isUncleanChoice = false }
-    if self.inSyncReplicas.count > 1 { self.electedLogStart = .zero }
+    if self.inSyncReplicas.count > 1 || self.directories == [.lostDirectory] { self.electedLogStart = .zero }
     // Kafka's controller and earlier releases do not know this list.
     if !self.suspectReplicas.isEmpty {
       self.suspectReplicas = self.suspectReplicas.filter { self.isReplica($0) && !(self.hasLeader && self.inSyncReplicas.contains($0)) }

@@ -49,7 +49,9 @@ extension Partition {
     case .follower:
       let highWatermark = state.highWatermark
       self.handle(.stopped(.notLeaderOrFollower), &state, &effects)
-      let start: Offset = min(registration.electedLogStart, state.log.logEndOffset)
+      // What was written since that election stays: the log may have begun anew, after its disk was given up.
+      let written: Offset? = state.log.leaderEpochs.entries.first { $0.epoch >= registration.uncleanLeaderEpoch }?.startOffset
+      let start: Offset = min(registration.electedLogStart, written ?? state.log.logEndOffset)
       // This fails only for a log that is offline, which serves nothing.
       if start > state.log.logStartOffset { try? LogStartRecorder(self).advance(to: start, &state) }
       var leader = Machine(

@@ -90,6 +90,10 @@ extension FollowerMachine {
     if answer.records == nil { self.lastWait = nil }
     self.leaderLogStartOffset = max(.zero, answer.logStartOffset)
     if let divergence = answer.divergence { return self.cut(divergence, into: &effects) }
+    if !exchange(&self.isCompared, with: true), self.hasUncomparedRecords {
+      effects.append(.trace(.restarted(at: self.leaderLogStartOffset, from: self.log.logEndOffset)))
+      return effects.append(.restart(at: self.leaderLogStartOffset))
+    }
     self.leaderCompaction.note(answer.compactionNotice, in: self.epoch)
     if self.tombstones.mustCopyAgain(self.log, under: answer.compaction, in: self.epoch), let marks = answer.compaction,
       self.mutant != .resumesAfterMissedTombstones
@@ -109,6 +113,14 @@ extension FollowerMachine {
       return self.backOff(.corruptMessage, now, into: &effects)
     }
     effects.append(.append)
+  }
+
+  /// The leader has deleted the offsets of all these records, so it cannot tell whether they were its own. Others would stay in the
+  /// producer state, where they make a retry look like a duplicate, or keep a transaction open.
+  private var hasUncomparedRecords: Bool {
+    let end: Offset = self.log.logEndOffset
+    guard self.log.logStartOffset < end, end <= self.leaderLogStartOffset, self.mutant != .keepsUncomparedRecords else { return false }
+    return self.log.highWatermark < end || self.uncleanLeaderEpoch > self.lastEpoch
   }
 
   private mutating func refused(_ error: ErrorCode, _ now: Instant, into effects: inout [Effect]) {

@@ -165,6 +165,8 @@ public struct FollowerMachine: Sendable {
   public private(set) var isElectable: Bool = false
   /// The log is emptied before the next fetch, because the leader may never have had the records that would fill its gaps.
   var copiesAgain: Bool = false
+  /// This leader has accepted a fetch position.
+  var isCompared: Bool = false
   var cutCause = ReplicationEvent.TruncationCause.beyondLeaderEnd
   #if APUS_MUTANTS
     public var mutant: Mutant?
@@ -266,6 +268,7 @@ public struct FollowerMachine: Sendable {
     self.leader = registration.leader
     self.leaderHighWatermark = .unknown
     self.leaderReadOffset = nil
+    self.isCompared = false
     self.lastWait = nil
     guard registration.leader != .none else {
       self.phase = .idle

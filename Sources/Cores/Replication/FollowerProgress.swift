@@ -54,9 +54,12 @@ struct FollowerProgress: Sendable {
   var refusals = 0
   /// The controller took it out of the ISR; not proposed again before, unless it is heard of earlier.
   var heldBackUntil: Instant?
-  /// It is demoted and needed in the ISR. The high watermark waits for it until then, once.
+  /// The high watermark waits until then, so that it can catch up and join the ISR.
   var awaitedUntil: Instant?
+  /// It is demoted and needed in the ISR, and has had its one wait.
   var wasAwaited: Bool = false
+  /// It is not awaited again before, so that a follower which never catches up costs producers little.
+  var nextWaitAt: Instant?
 
   init(node: NodeID, isInSync: Bool, standing: BrokerStanding?, now: Instant) {
     self.node = node
@@ -100,6 +103,14 @@ struct FollowerProgress: Sendable {
     self.leaderEndAtLastFetch = leaderEnd
   }
 
+  /// Whether it has records below `offset` that it has not synced.
+  func hasUnsynced(below offset: Offset) -> Bool { self.unsynced.map { $0.lowerBound < offset } ?? false }
+
+  /// Ends a wait that has not expired. That of a demoted follower goes on.
+  mutating func endWait() {
+    if self.awaitedUntil != nil, !self.wasAwaited { (self.awaitedUntil, self.nextWaitAt) = (nil, nil) }
+  }
+
   /// How long it has been behind. Zero while it holds everything.
   func lag(leaderEnd: Offset, now: Instant) -> Duration {
     self.durableEnd >= leaderEnd ? .zero : max(.zero, now - self.caughtUpAt)
@@ -121,6 +132,7 @@ struct FollowerProgress: Sendable {
     self.refusedUntil = nil
     self.refusals = 0
     self.heldBackUntil = nil
+    self.endWait()
   }
 }
 

@@ -36,7 +36,7 @@ extension LeaderMachine {
   }
 
   /// Returns whether a hold has expired.
-  mutating func stopAwaitingDemoted(_ now: Instant) -> Bool {
+  mutating func expireWaits(_ now: Instant) -> Bool {
     var hasExpired = false
     for index in self.followers.indices where self.followers[index].awaitedUntil ?? .distantFuture <= now {
       (self.followers[index].awaitedUntil, hasExpired) = (nil, true)

@@ -12,29 +12,46 @@ extension LeaderMachine {
     var fetch = fetch
     if self.mutant == .evictsFollowerThatReadsAhead { fetch.readOffset = .unknown }
     let unsynced: Range<Offset>? = fetch.syncedOffset.flatMap { $0 < fetch.fetchOffset ? $0..<fetch.fetchOffset : nil }
-    if let unsynced, self.countsOnlySynced {
-      fetch.fetchOffset = unsynced.lowerBound
-      // The next response is due at once, and asks for the sync.
-      if unsynced != self.followers[index].unsynced { self.followers[index].sentHighWatermark = .unknown }
+    if let unsynced, self.countsOnlySynced { fetch.fetchOffset = unsynced.lowerBound }
+    // The next response is due at once, and asks for the sync.
+    if exchange(&self.followers[index].unsynced, with: unsynced) != unsynced, self.owesSync(index) {
+      self.followers[index].sentHighWatermark = .unknown
     }
-    self.followers[index].unsynced = unsynced
+    let caughtUpAt: Instant = self.followers[index].caughtUpAt
     self.followers[index].fetch(fetch, leaderEnd: self.log.logEndOffset, now: now)
     self.observeSteadiness(index, now)
-    if !self.followers[index].isInSync { self.awaitIfDemoted(index, now) }
+    if !self.followers[index].isInSync {
+      self.awaitIfDemoted(index, now)
+      if self.followers[index].caughtUpAt > caughtUpAt { self.awaitIfOutrun(index, now) }
+    }
     self.proposeExpansion(now, into: &effects)
     self.advanceHighWatermark(now, lease, into: &effects)
   }
 
   var countsOnlySynced: Bool { self.settings.flushPolicy.durability == .flushed && self.mutant != .countsUnsyncedFollowers }
 
+  /// Records below this may have been committed under `flush.policy=fsync`, here or by an earlier leader. They stay on the disk of every
+  /// member of the ISR, whatever the policy is now.
+  private var syncedEnd: Offset { self.mutant == .joinsUnsynced ? .zero : max(self.fsyncEnd, self.epochStartOffset) }
+
+  /// Whether the follower has to sync before it counts, or before it may join.
+  func owesSync(_ index: Int) -> Bool {
+    guard let unsynced = self.followers[index].unsynced else { return false }
+    return self.countsOnlySynced || (!self.followers[index].isInSync && unsynced.contains(self.syncedEnd + -1))
+  }
+
+  private mutating func askForSync(_ index: Int, into effects: inout [Effect]) {
+    guard self.owesSync(index) else { return }
+    self.followers[index].sentHighWatermark = .unknown
+    self.wakeFollower(index, into: &effects)
+  }
+
   /// Counts a follower's last fetch under the flush policy that applies now.
   mutating func recountUnsynced(_ index: Int, _ now: Instant, into effects: inout [Effect]) {
     guard let unsynced = self.followers[index].unsynced else { return }
     self.followers[index].append(after: self.log.logEndOffset, now: now)
     self.followers[index].durableEnd = self.countsOnlySynced ? unsynced.lowerBound : unsynced.upperBound
-    guard self.countsOnlySynced else { return }
-    self.followers[index].sentHighWatermark = .unknown
-    self.wakeFollower(index, into: &effects)
+    self.askForSync(index, into: &effects)
   }
 
   mutating func change(_ standing: BrokerStanding, _ now: Instant, _ lease: BrokerLease, into effects: inout [Effect]) {
@@ -83,6 +100,7 @@ extension LeaderMachine {
     }
     for index in self.followers.indices where !self.followers[index].isInSync && before.contains(self.followers[index].node) {
       if !lost.contains(self.followers[index].node) { self.holdBackIfDemoted(index, now) }
+      self.askForSync(index, into: &effects)
     }
     self.recallDemoted(now)
     if self.inSyncReplicas != before { effects.append(.trace(.inSyncReplicasChanged(self.inSyncReplicas, self.partitionEpoch))) }
@@ -125,7 +143,12 @@ extension LeaderMachine {
   /// It must hold all that may be committed: everything up to the watermark, and everything earlier leaders left in our log, for
   /// until the watermark has passed that, the watermark itself is only what we have heard of it.
   private func mayJoin(_ follower: FollowerProgress, _ now: Instant) -> Bool {
-    guard !follower.isInSync, follower.durableEnd >= self.log.highWatermark else { return false }
+    !follower.isInSync && follower.durableEnd >= self.log.highWatermark && self.isFitToJoin(follower, now)
+  }
+
+  /// Everything that `mayJoin` asks for, except the high watermark.
+  private func isFitToJoin(_ follower: FollowerProgress, _ now: Instant) -> Bool {
+    if follower.hasUnsynced(below: self.syncedEnd) { return false }
     if follower.durableEnd < self.epochStartOffset, self.mutant != .expandsBelowEpochStart { return false }
     if !follower.isEligible || follower.silentSince != nil || self.lacksDeletion(follower) { return false }
     if let refusedUntil = follower.refusedUntil, now < refusedUntil { return false }
@@ -135,7 +158,23 @@ extension LeaderMachine {
     return follower.steadySince.map { now - $0 >= follower.probation } ?? false
   }
 
-  private func lacksDeletion(_ follower: FollowerProgress) -> Bool { max(follower.logStartOffset, .zero) < self.deletedEnd }
+  /// Records that all lie before this log's start were compared with nothing, so the follower has to drop them first.
+  private func lacksDeletion(_ follower: FollowerProgress) -> Bool {
+    max(follower.logStartOffset, .zero) < (follower.durableEnd <= self.log.logStartOffset ? self.log.logStartOffset : self.deletedEnd)
+  }
+
+  /// Under steady writes, a follower that is slower than the ISR trails the high watermark for ever, although it keeps up. So the high
+  /// watermark waits for it, as in Kafka, but only for about two of its round trips.
+  private mutating func awaitIfOutrun(_ index: Int, _ now: Instant) {
+    let follower: FollowerProgress = self.followers[index]
+    let lag: Duration = follower.lag(leaderEnd: self.log.logEndOffset, now: now)
+    guard follower.durableEnd < self.log.highWatermark, follower.awaitedUntil == nil, follower.nextWaitAt ?? now <= now,
+      follower.standing?.isDemoted != true, self.pending == nil, lag < min(.seconds(5), self.settings.lagTimeMax / 2),
+      self.isFitToJoin(follower, now), self.mutant != .outrunsFollowers
+    else { return }
+    let wait: Duration = lag * 2 + .milliseconds(200)
+    (self.followers[index].awaitedUntil, self.followers[index].nextWaitAt) = (now + wait, now + wait * 10)
+  }
 
   mutating func proposeExpansion(_ now: Instant, into effects: inout [Effect]) {
     guard self.pending == nil, self.resignation == nil else { return }
@@ -186,6 +225,8 @@ extension LeaderMachine {
   private mutating func propose(
     _ isMember: (FollowerProgress) -> Bool, _ cause: ReplicationEvent.ProposalCause, into effects: inout [Effect]
   ) {
+    // No timer fires while a proposal is under way.
+    for index in self.followers.indices { self.followers[index].endWait() }
     var members: [InSyncReplica] = []
     for node in self.assignedReplicas {
       if node == self.node {
@@ -336,7 +377,8 @@ extension LeaderMachine {
   /// When a follower may join that only time keeps from it; nil if something has to happen first.
   private func joinTime(of follower: FollowerProgress) -> Instant? {
     guard follower.isEligible, follower.silentSince == nil, !follower.isOnProbation || follower.steadySince != nil,
-      follower.durableEnd >= self.log.highWatermark, follower.durableEnd >= self.epochStartOffset, !self.lacksDeletion(follower)
+      follower.durableEnd >= self.log.highWatermark, follower.durableEnd >= self.epochStartOffset, !self.lacksDeletion(follower),
+      !follower.hasUnsynced(below: self.syncedEnd)
     else { return nil }
     let instants = [follower.refusedUntil, follower.heldBackUntil, follower.steadySince.map { $0 + follower.probation }].compactMap { $0 }
     guard let instant = instants.max() else { return nil }
@@ -362,7 +404,7 @@ extension LeaderMachine {
     case .sent, .awaitingMetadata: return
     case nil: break
     }
-    if self.stopAwaitingDemoted(now) { self.advanceHighWatermark(now, lease, into: &effects) }
+    if self.expireWaits(now) { self.advanceHighWatermark(now, lease, into: &effects) }
     self.forgiveSleep(now, deadline, into: &effects)
     self.proposeShrink(now, into: &effects)
     self.proposeExpansion(now, into: &effects)

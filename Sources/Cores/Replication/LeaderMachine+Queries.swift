@@ -147,9 +147,7 @@ extension LeaderMachine {
   }
 
   /// Whether the follower has reported records that count only once it has synced them.
-  public func awaitsSync(of node: NodeID) -> Bool {
-    self.countsOnlySynced && self.index(of: node).map { self.followers[$0].unsynced != nil } == true
-  }
+  public func awaitsSync(of node: NodeID) -> Bool { self.index(of: node).map(self.owesSync) ?? false }
 
   /// Whether a fetch of the follower is waiting for this partition.
   public func hasWaitingFetch(of node: NodeID) -> Bool { self.index(of: node).map { self.followers[$0].parkedAt != nil } ?? false }

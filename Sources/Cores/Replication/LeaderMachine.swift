@@ -152,6 +152,8 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
   var eligibleReplicas: [NodeID]
   /// A deletion up to here may have been acknowledged, so a replica joins the ISR only with this log start offset.
   var deletedEnd: Offset
+  /// Where the committed records ended when `flush.policy=fsync` last stopped to apply.
+  var fsyncEnd: Offset = .zero
   /// In the order of their offsets, since offsets are handed out in order.
   var commits: [WaitingOffset] = []
   /// One for each follower with a `parkedAt`.
@@ -334,6 +336,7 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
       self.followers[index].sentLogStartOffset = .unknown
       if self.followers[index].parkedAt != nil { self.wakeFollower(index, into: &effects) }
     }
+    if self.settings.flushPolicy.durability == .flushed { self.fsyncEnd = self.committedEndMax }
     self.settings = settings
     for index in self.followers.indices { self.recountUnsynced(index, now, into: &effects) }
     self.recallDemoted(now)

@@ -65,4 +65,10 @@ public enum Mutant: String, CaseIterable, Sendable {
   case deletesByOwnClock
   /// A broker whose wall clock is behind takes timestamps from it.
   case stampsByOwnClock
+  /// A follower joins the ISR before it has synced the records that were committed under `flush.policy=fsync`.
+  case joinsUnsynced
+  /// The high watermark never waits for a follower that keeps up outside the ISR.
+  case outrunsFollowers
+  /// A follower keeps records that its leader can no longer compare, and what it learned from them.
+  case keepsUncomparedRecords
 }

@@ -13,7 +13,8 @@ struct ChangingSettingsTests {
     .countsUnsyncedFollowers: Self.countsOnlySyncedRecords, .deletesWithoutElectable: Self.deletionWaitsForEligibleReplica,
     .reportsUnstoredLogStart: Self.reportsOnlyStoredLogStart, .resumesAfterMissedTombstones: Self.copiesAgainAfterMissedTombstones,
     .deletesByStaleConfig: Self.deletesOnlyWithCurrentConfigs, .deletesByOwnClock: Self.deletesByEarlierClock,
-    .stampsByOwnClock: Self.correctsAClockThatIsBehind,
+    .stampsByOwnClock: Self.correctsAClockThatIsBehind, .joinsUnsynced: Self.joinsOnlyWithSyncedRecords,
+    .outrunsFollowers: Self.waitsForAFollowerThatKeepsUp, .keepsUncomparedRecords: Self.dropsUncomparedRecords,
   ]
 
   @Test(arguments: Mutant.allCases.filter { Self.promises[$0] != nil }) func promiseHolds(mutant: Mutant) throws {
@@ -100,6 +101,53 @@ struct ChangingSettingsTests {
     #expect(proposed(leader.fetch(3, 9, start: 4)) == [1, 2, 3])
   }
 
+  private static func joinsOnlyWithSyncedRecords(_ mutant: Mutant?) -> Bool {
+    var leader = Self.leader(mutant, durability: .flushed, inSync: [1])
+    _ = leader.does(.appended(endOffset: Offset(5)), .flushed(upTo: Offset(5)))
+    _ = leader.does(.settingsChanged(LeaderSettings(flushPolicy: FlushPolicy(durability: .written))), .appended(endOffset: Offset(9)))
+    guard proposed(leader.does(Self.unsyncedFetch(9, synced: 4))) == nil, leader.machine.awaitsSync(of: NodeID(2)) else { return false }
+    return proposed(leader.does(Self.unsyncedFetch(9, synced: 5))) == [1, 2] && !leader.machine.awaitsSync(of: NodeID(2))
+  }
+
+  @Test func aFollowerThatLeavesTheISRIsAskedToSyncEarlierEpochs() {
+    var leader = Self.leader(nil, watermark: 9, inSync: [1, 2])
+    _ = leader.does(Self.unsyncedFetch(9, synced: 4), .followerAnswered(NodeID(2)), .awaitFollowerFetch(7, NodeID(2), from: Offset(9)))
+    #expect(!leader.machine.awaitsSync(of: NodeID(2)))
+    #expect(leader.does(.registrationChanged(LeaderHarness.registration(version: 11, inSync: [1]))) == [.wake(7)])
+    #expect(leader.machine.awaitsSync(of: NodeID(2)))
+    #expect(proposed(leader.passWithTimer(.seconds(10))) == nil)
+  }
+
+  /// Ten more records are committed during each of the follower's round trips.
+  private static func roundTrip(_ leader: inout LeaderHarness) -> [LeaderHarness.Machine.Effect] {
+    let sent = leader.machine.logEndOffset.rawValue
+    _ = leader.does(.appended(endOffset: Offset(sent + 10))) + leader.passWithTimer(.milliseconds(20))
+    return leader.fetch(2, sent)
+  }
+
+  private static func waitsForAFollowerThatKeepsUp(_ mutant: Mutant?) -> Bool {
+    var leader = Self.leader(mutant, inSync: [1])
+    return (0..<3).contains { _ in proposed(Self.roundTrip(&leader)) == [1, 2] }
+  }
+
+  @Test func theWaitForAFollowerIsShortAndRare() {
+    var leader = Self.leader(nil, inSync: [1])
+    _ = Self.roundTrip(&leader) + Self.roundTrip(&leader)
+    _ = leader.does(.appended(endOffset: Offset(30)))
+    #expect(leader.machine.highWatermark == Offset(20))
+    _ = leader.passWithTimer(.milliseconds(300))
+    #expect(leader.machine.highWatermark == Offset(30))
+    for _ in 0..<50 { #expect(proposed(Self.roundTrip(&leader)) == nil && leader.machine.highWatermark == leader.machine.logEndOffset) }
+    #expect((0..<100).contains { _ in proposed(Self.roundTrip(&leader)) == [1, 2] })
+  }
+
+  @Test func aFollowerWithOnlyDeletedOffsetsJoinsOnceItHasDroppedThem() {
+    var leader = Self.leader(nil, watermark: 9, inSync: [1])
+    _ = leader.does(.logStartAdvanced(to: Offset(9)))
+    #expect(proposed(leader.fetch(2, 9)) == nil)
+    #expect(proposed(leader.fetch(2, 9, start: 9)) == [1, 2])
+  }
+
   // MARK: Followers
 
   private struct Follower {
@@ -149,6 +197,14 @@ struct ChangingSettingsTests {
     let waited = follower.machine.position.logStartOffset == .zero
     let effects = follower.does(.logStartStored(Offset(4)))
     return waited && follower.machine.position.logStartOffset == Offset(4) && effects == [.fetch(follower.machine.position, notBefore: nil)]
+  }
+
+  private static func dropsUncomparedRecords(_ mutant: Mutant?) -> Bool {
+    var compared = Follower(mutant, end: 9)
+    _ = compared.hears { ($0.highWatermark, $0.logStartOffset) = (Offset(8), Offset(8)) }
+    var returning = Follower(mutant, end: 9)
+    return !compared.hears { $0.logStartOffset = Offset(9) }.contains(.restart(at: Offset(9)))
+      && returning.hears { $0.logStartOffset = Offset(9) }.contains(.restart(at: Offset(9)))
   }
 
   private static func copiesAgainAfterMissedTombstones(_ mutant: Mutant?) -> Bool {

@@ -1,5 +1,8 @@
 """A log whose records were all deleted has no leader epoch. An election still neither revives its records nor reuses its offsets."""
 
+import shutil
+from types import SimpleNamespace
+
 import single_requests as requests
 from changing_cluster import NEW, OLD, WITHOUT_SYNCS
 from single_requests import TOPIC
@@ -7,8 +10,8 @@ from single_requests import TOPIC
 END = len(OLD + NEW)
 
 
-def delete_all_records(cluster):
-    cluster.wait_for(lambda: requests.delete_records(cluster.nodes[1], END, timeout_ms=2_000) is None, "the deletion is acknowledged")
+def delete_all_records(cluster, leader=1):
+    cluster.wait_for(lambda: requests.delete_records(cluster.nodes[leader], END, timeout_ms=2_000) is None, "the deletion succeeds")
 
 
 def expect_only_the_next_record(cluster):
@@ -53,3 +56,64 @@ def test_an_emptied_log_keeps_its_offsets_after_an_earlier_comparison(brokers):
     cluster.restart(1, 2)
     cluster.wait_for_isr(1, 2)
     expect_only_the_next_record(cluster)
+
+
+def lose_the_leader_with(cluster, records, **more):
+    """Only broker 1 gets these records. Broker 2 then leads."""
+    followers = [number for number in cluster.partition().isr_nodes if number != 1]
+    for number in followers:
+        cluster.pause(number)
+    # Their waiting fetches expire meanwhile.
+    cluster.wait_for_heartbeats(1)
+    assert requests.produce(cluster.nodes[1], records, acks=1, **more) is None
+    cluster.kill(1)
+    for number in followers:
+        cluster.resume(number)
+    cluster.wait_for_isr(*followers)
+
+
+def test_a_retry_is_no_duplicate_of_a_batch_that_only_a_former_leader_had(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2])
+    idempotent = SimpleNamespace(name=None, producer_id=7_000, epoch=0, sequence=0)
+    lose_the_leader_with(cluster, NEW, transaction=idempotent)
+    cluster.write(OLD[:len(NEW)])
+    delete_all_records(cluster, leader=2)
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.stop(2)
+
+    cluster.write(NEW, transaction=idempotent)
+    cluster.expect_records(NEW)
+
+
+def test_the_uncommitted_records_of_a_former_leader_do_not_continue_an_emptied_log(brokers):
+    cluster = brokers(4)
+    cluster.create_topic([1, 2, 3], {"flush.policy": "os", "min.insync.replicas": 2})
+    lose_the_leader_with(cluster, ["uncommitted:value"] * 20)
+    cluster.write(NEW)
+    delete_all_records(cluster, leader=2)
+    cluster.kill(3, 2)
+
+    cluster.restart(1)
+    cluster.restart(2, 3)
+    cluster.wait_for_isr(1, 2, 3)
+    expect_only_the_next_record(cluster)
+
+
+def test_records_stay_that_were_written_after_an_elected_log_was_given_up(brokers):
+    cluster = brokers(2)
+    cluster.create_topic([1], {"flush.policy": "os"}, OLD + NEW)
+    delete_all_records(cluster)
+    cluster.kill(1)
+    cluster.restart(1)
+    cluster.wait_for_leader()
+    cluster.stop(1)
+    shutil.rmtree(cluster.nodes[1].data / f"{TOPIC}-0")
+    cluster.restart(1)
+    cluster.wait_for(lambda: cluster.apus("storage", "give-up", 1, TOPIC, check=False).returncode == 0, "the log is given up")
+    cluster.write(OLD)
+
+    cluster.stop(1)
+    cluster.restart(1)
+    cluster.expect_records(OLD)

@@ -130,6 +130,8 @@ REGRESSIONS = [
     (9343268, "--nodes 3 --seconds 45 --roles separate --faults all --load varied --conditions changes,silent-host"),
     # A starting broker whose connections were refused repeated its first address command, which the checker took for a return.
     (9343308, "--nodes 3 --seconds 26 --faults all --load mixed --conditions floating-addresses"),
+    # Under flush.policy=os, a power loss took a new partition's only segment, but not its checkpointed high watermark.
+    (9344156, "--nodes 3 --seconds 30 --faults all --load mixed --conditions changes"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = [
@@ -137,9 +139,6 @@ UNFIXED = [
     # never existed, so it waits for `apus storage give-up` after the volume is back.
     (9330465, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,share-groups"),
     (9344221, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,retention,share-groups"),
-    # Under flush.policy=os, a power loss took a new partition's only segment, but not its checkpointed high watermark. The broker takes
-    # the files for moved away, and keeps the replica offline.
-    (9344156, "--nodes 3 --seconds 30 --faults all --load mixed --conditions changes"),
 ]
 
 

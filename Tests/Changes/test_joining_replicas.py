@@ -1,0 +1,49 @@
+"""A replica joins the ISR with the guarantee that the records were written under, and also while the writes never pause."""
+
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import single_requests as requests
+from changing_cluster import NEW, OLD
+from Harness.frame_relay import FrameRelay
+
+FETCH = 1
+
+
+def test_synced_records_stay_synced_when_they_move_under_a_weaker_policy(brokers):
+    cluster = brokers(4)
+    cluster.create_topic([1, 2], {"min.insync.replicas": 2})
+    cluster.alter("flush.policy", "os")
+    cluster.reassign(3, 4)
+    cluster.wait_for_isr(3, 4)
+
+    cluster.lose_power(4)
+    cluster.lose_power(3)
+    cluster.restart(3, 4)
+    cluster.expect_records(OLD)
+
+
+def test_a_distant_follower_joins_under_steady_writes(brokers, request):
+    cluster = brokers(3)
+    cluster.stop(1)
+    relay = FrameRelay(cluster.nodes[1].address, FETCH, lambda response: time.sleep(0.1) or response)
+    request.addfinalizer(relay.server_close)
+    cluster.nodes[1].settings["advertised.listeners"] = f"PLAINTEXT://{relay.address}"
+    cluster.restart(1)
+    cluster.create_topic([1, 2], {"flush.policy": "os"})
+    cluster.stop(2)
+    is_done = threading.Event()
+
+    def write():
+        while not is_done.wait(0.005):
+            assert requests.produce(cluster.nodes[1], NEW) is None
+
+    with ThreadPoolExecutor() as pool:
+        writer = pool.submit(write)
+        try:
+            cluster.restart(2)
+            cluster.wait_for_isr(1, 2)
+        finally:
+            is_done.set()
+        writer.result()

@@ -14,6 +14,8 @@ struct Resumption: Sendable {
   let epoch: LeaderEpoch
   /// Where a resync cuts the remote log.
   private var cut: Offset?
+  /// The cut removes uploads before the resync's offset. Followers may have dropped their copies of those.
+  private var cutsTransaction: Bool = false
   /// Compaction can have removed the last records of a segment, so the log's end does not tell.
   private var downloadedEnd: Offset?
 
@@ -72,11 +74,15 @@ struct Resumption: Sendable {
     if wanted.isEmpty { wanted.startOffset = min(wanted.startOffset, offset) }
     if wanted != stored { return .commit(wanted) }
     let isWhole: Bool = log.lineage.start == log.lineage.localStart || stored.endOffset >= log.lineage.localStart
-    return .request(isWhole ? .lead(self.epoch, truncatingTo: offset) : .resume(stored.summary, nil, self.epoch))
+    // The mirror copies them again, for every replica. This one alone would have them until its next upload.
+    let end: Offset = self.cutsTransaction && log.config.tiering != nil ? min(offset, self.cut ?? offset) : offset
+    return .request(isWhole ? .lead(self.epoch, truncatingTo: end) : .resume(stored.summary, nil, self.epoch))
   }
 
   /// The indexes say how each transaction ended, and the source may end those that are open at the cut in another way.
-  mutating func noteProducers(_ producers: ProducerTable, at end: Offset) { self.cut = producers.firstOpenTransactionOffset ?? end }
+  mutating func noteProducers(_ producers: ProducerTable, at end: Offset) {
+    (self.cut, self.cutsTransaction) = (producers.firstOpenTransactionOffset ?? end, producers.firstOpenTransactionOffset != nil)
+  }
 
   mutating func noteVerified() { self.isVerified = true }
 

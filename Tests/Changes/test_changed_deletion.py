@@ -111,13 +111,17 @@ def test_the_clock_of_a_leader_that_sets_timestamps_jumps_back(brokers):
 
 
 @pytest.mark.parametrize(("from_arrival", "timestamp"), [("false", -1), ("true", 1_000)], ids=["no timestamp", "from arrival"])
-def test_the_clock_of_a_follower_is_behind_when_it_appends(brokers, from_arrival, timestamp):
+@pytest.mark.parametrize("restarts", [False, True], ids=["running", "restarted"])
+def test_the_clock_of_a_follower_is_behind_when_it_appends(brokers, restarts, from_arrival, timestamp):
     cluster = brokers(3)
     cluster.set_all_clocks(5)
     cluster.create_topic([1, 2, 3], {"retention.ms": 2 * HOUR_MS, "retention.from.arrival": from_arrival}, records=[])
     cluster.wait_for_heartbeats()
     cluster.set_clock(cluster.nodes[FOLLOWER], 0)
     cluster.write(OLD, timestamp=timestamp)
+    if restarts:
+        cluster.stop(FOLLOWER)
+        cluster.restart(FOLLOWER)
     cluster.set_clock(cluster.nodes[FOLLOWER], 5)
 
     cluster.wait_for_isr(1, 2, 3)

@@ -92,9 +92,10 @@ struct LocalSegments: Sendable {
         baseOffset: base, directory: self.directory, files: self.store.files, isNew: false, isSealed: files.sealed.contains(base), now: now)
       let status = try onDisk { () throws(DiskError) in try self.store.disk.status(of: segment.log.path) }
       if !self.store.covers(status) { hasExternalSegment = true }
-      if let modified = status.modificationTime, modified < now.rawValue {
+      // Also a time in the future, because this clock may be the one that is wrong.
+      if let modified = status.modificationTime {
         segment.lastTouched = Timestamp(max(modified, 0))
-        segment.createdAt = segment.lastTouched
+        segment.createdAt = min(segment.lastTouched, now)
       }
       if let sealed = segment.sealed {
         segment.byteCount = try sealed.byteCount()

@@ -177,6 +177,8 @@ struct Segment: Sendable {
     self.byteCount = end
     self.trustedFrom = min(self.trustedFrom, position)
     self.lastTouched = now
+    // These records age by the file's time after a restart, and `now` corrects a system clock that is behind.
+    if config.retainsFromArrival || header.maxTimestamp.rawValue < 0 { file.setModificationTime(now.rawValue) }
     if config.holdsUnsyncedFiles, self.unsyncedFile == nil { self.unsyncedFile = file }
   }
 

@@ -87,8 +87,8 @@ final class PartitionFactory: Sendable {
     let log: PartitionLog
     do throws(StorageError) {
       log = try PartitionLog.open(
-        in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log, now: self.node.environment.wallClock(),
-        mustBeComplete: mustBeComplete, report: &report)
+        in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log,
+        now: self.replicator.lease.timestamp(self.node.environment), mustBeComplete: mustBeComplete, report: &report)
     } catch {
       // What was cut is cut, and the next try does not find it any more.
       if report.removedByteCount > 0 || !report.notices.isEmpty { self.node.events.record(.logRecovered(report)) }

@@ -10,7 +10,7 @@ final class Replicator: Sendable {
   private let cache: MetadataCache
   private let metadata: MetadataSubscription
   private let scrubber: LogScrubber
-  private let lease: ServingLease
+  let lease: ServingLease
   private let proposals: InSyncProposals
   private let leaseWaits = LeaseWaits()
   let fetchers: ReplicaFetchers

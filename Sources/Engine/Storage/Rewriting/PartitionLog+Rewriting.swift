@@ -168,6 +168,7 @@ extension Segment {
 
   fileprivate func timeUntilSealing(_ config: SealingConfig, now: Timestamp) -> Duration? {
     guard self.awaitsSealing(config) else { return nil }
+    if self.lastTouched > now { return .zero }
     return max(config.lag - .milliseconds(now.rawValue - self.lastTouched.rawValue), .zero)
   }
 }

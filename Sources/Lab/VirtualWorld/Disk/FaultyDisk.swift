@@ -234,7 +234,8 @@ public final class FaultyDisk: DiskPort {
     let isElsewhere = self.state.withLock { state in
       !state.mountPoints.isEmpty && state.system.reachable(from: state.mountPoints).contains(state.system.find(path) ?? -1)
     }
-    return FileStatus(byteCount: try self.byteCount(of: path), modificationTime: nil, fileSystem: isElsewhere ? 1 : 0)
+    let time: Int64? = self.state.withLock { state in state.system.find(path).flatMap(state.system.file)?.modificationTime }
+    return FileStatus(byteCount: try self.byteCount(of: path), modificationTime: time, fileSystem: isElsewhere ? 1 : 0)
   }
 
   public func placement(of path: String) throws(DiskError) -> Placement {
@@ -366,6 +367,12 @@ public final class FaultyDisk: DiskPort {
 
   fileprivate func size(_ file: FaultyFile) throws(DiskError) -> Int64 {
     try self.locked { state throws(DiskError) in Int64(try state.contents(of: file, "get the size of").count) }
+  }
+
+  fileprivate func setModificationTime(_ time: Int64, of file: FaultyFile) {
+    self.state.withLock { state in
+      if (try? state.contents(of: file, "set the time of")) != nil { state.system.setModificationTime(time, of: file.node) }
+    }
   }
 
   fileprivate func write(_ bytes: [UInt8], at position: Int64, to file: FaultyFile) throws(DiskError) {
@@ -530,6 +537,7 @@ public final class FaultyFile: DiskFile {
   }
   public func truncate(to byteCount: Int64) throws(DiskError) { try self.disk.truncate(self, to: byteCount) }
   public func sync() throws(DiskError) { try self.disk.sync(self) }
+  public func setModificationTime(_ time: Int64) { self.disk.setModificationTime(time, of: self) }
   public func startWriteback(_ range: Range<Int64>) { self.disk.probe.note(.writeback, self.path) }
   public func syncFileSystem() throws(DiskError) { try self.disk.syncFileSystem(of: self.path) }
 }

@@ -40,6 +40,8 @@ struct VirtualFileSystem: Sendable {
     var contentsEdition: UInt64 = 0
     /// The same for `durable`.
     var durableEdition: UInt64 = 0
+    /// Known only while nothing has changed since it was set.
+    var modificationTime: Int64?
   }
   enum NameChange: Sendable {
     case set(String, Int)
@@ -170,6 +172,12 @@ struct VirtualFileSystem: Sendable {
 
   // MARK: Contents
 
+  mutating func setModificationTime(_ time: Int64, of node: Int) {
+    guard case .file(var file)? = self.nodes[node] else { return }
+    file.modificationTime = time
+    self.nodes[node] = .file(file)
+  }
+
   mutating func change(_ node: Int, _ change: Change) {
     guard case .file(var file)? = self.nodes[node] else { return }
     // Moved out and back, so that the contents are not copied at every write.
@@ -179,6 +187,7 @@ struct VirtualFileSystem: Sendable {
       self.lastEdition += 1
       file.contentsEdition = self.lastEdition
     }
+    file.modificationTime = nil
     change.apply(to: &file.contents)
     file.pending.append(change)
     self.usedByteCount += file.contents.count - before

@@ -145,6 +145,7 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
     }
     guard case ChannelEvent.inputClosed = event else { return }
     self.source.machine.inputClosed(now: self.loop.now)
+    self.front?.inputClosed()
     self.serve()
   }
 

@@ -53,6 +53,8 @@ final class ConnectionAuthenticator: ConnectionFront, @unchecked Sendable {
     (self.connection, self.front) = (nil, nil)
   }
 
+  func inputClosed() { self.front?.inputClosed() }
+
   /// Reports why a connection that has not authenticated is closed. Returns false if it has.
   func reportFailure(_ reason: String) -> Bool {
     guard self.release != nil, let connection = self.connection else { return false }

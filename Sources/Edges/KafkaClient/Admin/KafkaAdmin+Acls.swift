@@ -11,7 +11,7 @@ extension KafkaAdmin {
         resourceType: $0.pattern.resourceType.rawValue, resourceName: $0.pattern.name, resourcePatternType: $0.pattern.patternType.rawValue,
         principal: "\($0.principal)", host: $0.host, operation: $0.operation.rawValue, permissionType: $0.permission.rawValue)
     }
-    return try await self.cluster.retrying("create ACLs") { () throws(KafkaError) in
+    return try await self.cluster.changing("create ACLs") { () throws(KafkaError) in
       let results = try await self.cluster.send(request, to: .controller).results
       guard results.count == bindings.count else { throw Self.missing("an ACL") }
       let errors = results.map { $0.errorCode == .none ? nil : KafkaError($0.errorCode, $0.errorMessage, about: "ACLs", needs: .alter) }
@@ -43,7 +43,7 @@ extension KafkaAdmin {
   /// Deletes the ACLs that match the filter, and returns them sorted.
   public func deleteAcls(_ filter: AclFilter) async throws(KafkaError) -> [AclBinding] {
     let request = DeleteAclsRequest(filters: [Self.fields(of: filter)])
-    return try await self.cluster.retrying("delete ACLs") { () throws(KafkaError) in
+    return try await self.cluster.changing("delete ACLs") { () throws(KafkaError) in
       guard let result = try await self.cluster.send(request, to: .controller).filterResults.first else { throw Self.missing("the filter") }
       if result.errorCode != .none { throw KafkaError(result.errorCode, result.errorMessage, about: "ACLs", needs: .alter) }
       for acl in result.matchingAcls where acl.errorCode != .none { throw KafkaError(acl.errorCode, acl.errorMessage, about: "ACLs") }

@@ -75,7 +75,7 @@ extension KafkaAdmin {
 
   /// Makes the cluster forget a broker that will not come back.
   public func unregisterBroker(_ id: Int32) async throws(KafkaError) {
-    try await self.cluster.retrying("unregister broker \(id)") { () throws(KafkaError) in
+    try await self.cluster.changing("unregister broker \(id)") { () throws(KafkaError) in
       let response = try await self.cluster.send(UnregisterBrokerRequest(brokerId: id), to: .controller)
       if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "broker \(id)", needs: .alter) }
     }
@@ -88,7 +88,7 @@ extension KafkaAdmin {
       // The flag serves version 0, the kind those after it.
       .init(feature: $0.name, maxVersionLevel: $0.level, allowDowngrade: $0.kind != .upgrade, upgradeType: $0.kind.rawValue)
     }
-    try await self.cluster.retrying("update features") { () throws(KafkaError) in
+    try await self.cluster.changing("update features") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: .controller)
       if let refused = response.results.first(where: { $0.errorCode != .none }) {
         throw KafkaError(refused.errorCode, refused.errorMessage, about: "feature \(refused.feature)", needs: .alter)
@@ -112,7 +112,7 @@ extension KafkaAdmin {
     }
     let request = AddRaftVoterRequest(
       clusterId: clusterID, timeoutMs: self.timeoutMs, voterId: id, voterDirectoryId: directory, listeners: listeners)
-    try await self.cluster.retrying("add voter \(id)") { () throws(KafkaError) in
+    try await self.cluster.changing("add voter \(id)") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: .controller)
       if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "voter \(id)", needs: .alter) }
     }
@@ -123,7 +123,7 @@ extension KafkaAdmin {
     let directory = try Self.directory(directoryID)
     let clusterID = try await self.describeCluster().id
     let request = RemoveRaftVoterRequest(clusterId: clusterID, voterId: id, voterDirectoryId: directory)
-    try await self.cluster.retrying("remove voter \(id)") { () throws(KafkaError) in
+    try await self.cluster.changing("remove voter \(id)") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: .controller)
       if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "voter \(id)", needs: .alter) }
     }

@@ -21,7 +21,7 @@ extension KafkaAdmin {
 
   package func setMaintenance(_ isEnabled: Bool, of broker: Int32) async throws(KafkaError) {
     let request = AlterPartitionReassignmentsRequest(timeoutMs: self.timeoutMs, maintenanceBrokerId: broker, inMaintenance: isEnabled)
-    try await self.cluster.retrying("set the maintenance mode") { () throws(KafkaError) in
+    try await self.cluster.changing("set the maintenance mode") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: .controller)
       if response.errorCode != .none {
         throw KafkaError(response.errorCode, response.errorMessage, about: "broker \(broker)", needs: .alter)
@@ -34,7 +34,7 @@ extension KafkaAdmin {
 
   package func setDecommissioning(_ isEnabled: Bool, of broker: Int32) async throws(KafkaError) {
     let request = AlterPartitionReassignmentsRequest(timeoutMs: self.timeoutMs, decommissionBrokerId: broker, decommissioning: isEnabled)
-    try await self.cluster.retrying("decommission broker \(broker)") { () throws(KafkaError) in
+    try await self.cluster.changing("decommission broker \(broker)") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: .controller)
       if response.errorCode != .none {
         throw KafkaError(response.errorCode, response.errorMessage, about: "broker \(broker)", needs: .alter)

@@ -105,7 +105,7 @@ extension KafkaAdmin {
       Self.grouped(partitions).map { .init(topic: $0.topic, partitions: $0.partitions.map(\.partition)) }
     }
     let asked = request
-    let response = try await self.cluster.retrying("elect leaders") { () throws(KafkaError) in
+    let response = try await self.cluster.changing("elect leaders") { () throws(KafkaError) in
       let (response, version) = try await self.cluster.sendTellingVersion(asked, to: .controller)
       if version == 0, type == .unclean {
         throw KafkaError(.unsupportedVersion, "the cluster is too old: it supports only preferred leader elections")
@@ -268,7 +268,7 @@ extension KafkaAdmin {
       .init(name: topic, partitions: partitions.map { .init(partitionIndex: $0.partition, replicas: targets[$0] ?? nil) })
     }
     let asked = request
-    let response = try await self.cluster.retrying("reassign partitions") { () throws(KafkaError) in
+    let response = try await self.cluster.changing("reassign partitions") { () throws(KafkaError) in
       let response = try await self.cluster.send(asked, to: .controller)
       if response.errorCode != .none { throw KafkaError(response.errorCode, response.errorMessage, about: "reassignment", needs: .alter) }
       return response

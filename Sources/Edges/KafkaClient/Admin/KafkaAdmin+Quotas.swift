@@ -44,7 +44,7 @@ extension KafkaAdmin {
       if keys.contains(key) { entry.ops.append(.init(key: key.rawValue, remove: true)) }
     }
     let request = AlterClientQuotasRequest(entries: [entry], validateOnly: validateOnly)
-    try await self.cluster.retrying("alter quotas") { () throws(KafkaError) in
+    try await self.cluster.changing("alter quotas") { () throws(KafkaError) in
       guard let result = try await self.cluster.send(request, to: .controller).entries.first else { throw Self.missing("\(entity)") }
       if result.errorCode != .none { throw KafkaError(result.errorCode, result.errorMessage, about: "quotas", needs: .alterConfigs) }
     }

@@ -57,7 +57,7 @@ extension KafkaAdmin {
   }
 
   package func alter(_ user: String, _ request: AlterUserScramCredentialsRequest) async throws(KafkaError) {
-    try await self.cluster.retrying("alter user \(user)") { () throws(KafkaError) in
+    try await self.cluster.changing("alter user \(user)") { () throws(KafkaError) in
       guard let result = try await self.cluster.send(request, to: .controller).results.first else { throw Self.missing("user \(user)") }
       if result.errorCode != .none { throw KafkaError(result.errorCode, result.errorMessage, about: "users", needs: .alter) }
     }

@@ -97,7 +97,7 @@ public final class KafkaAdmin: Sendable {
   private func retryingThrottled(_ operation: String, _ attempt: () async throws(KafkaError) -> Int32?) async throws(KafkaError) {
     let deadline = ContinuousClock.now + self.cluster.configuration.operationTimeout
     do throws(KafkaError) {
-      try await self.cluster.retrying(operation) { () throws(KafkaError) in
+      try await self.cluster.changing(operation) { () throws(KafkaError) in
         if let wait = try await attempt(), .now + .milliseconds(wait) < deadline { throw KafkaError(.throttlingQuotaExceeded) }
       }
     } catch {
@@ -128,7 +128,7 @@ public final class KafkaAdmin: Sendable {
   public func createPartitions(_ topic: String, count: Int32, validateOnly: Bool = false) async throws(KafkaError) {
     let request = CreatePartitionsRequest(
       topics: [.init(name: topic, count: count, assignments: nil)], timeoutMs: self.timeoutMs, validateOnly: validateOnly)
-    try await self.cluster.retrying("create partitions") { () throws(KafkaError) in
+    try await self.cluster.changing("create partitions") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: .controller)
       guard let answer = response.results.first else { throw Self.missing("topic \(topic)") }
       if answer.errorCode != .none { throw KafkaError(answer.errorCode, answer.errorMessage, about: "topic \(topic)", needs: .alter) }
@@ -181,7 +181,7 @@ public final class KafkaAdmin: Sendable {
     }
     let request = IncrementalAlterConfigsRequest(
       resources: [.init(resourceType: resource.type, resourceName: resource.name, configs: configs)], validateOnly: validateOnly)
-    try await self.cluster.retrying("alter configs") { () throws(KafkaError) in
+    try await self.cluster.changing("alter configs") { () throws(KafkaError) in
       let response = try await self.cluster.send(request, to: self.targetOfChange(of: resource))
       guard let answer = response.responses.first else { throw Self.missing("configuration of \(resource.name)") }
       if answer.errorCode != .none {

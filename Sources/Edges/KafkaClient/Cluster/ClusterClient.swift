@@ -352,6 +352,16 @@ public final class ClusterClient: @unchecked Sendable {
     try await self.onLoop { self.connection(to: target).map { $0.versions.commonVersion(of: request) ?? 0 } }
   }
 
+  /// `retrying` for a request that changes something. After a timeout, nobody knows whether it did.
+  func changing<Value: Sendable>(_ operation: String, _ attempt: () async throws(KafkaError) -> Value) async throws(KafkaError) -> Value {
+    do throws(KafkaError) {
+      return try await self.retrying(operation, attempt)
+    } catch {
+      guard error.kind == .timeout else { throw error }
+      throw KafkaError(.timeout, "\(error). It may still take effect; `apus cluster status` shows whether a controller is active")
+    }
+  }
+
   /// Repeats `attempt` after retriable errors, with growing waits, until `operationTimeout` is over.
   @inline(never) @_semantics("optimize.sil.specialize.generic.never")
   public func retrying<Value: Sendable>(

@@ -20,4 +20,5 @@ final class AuditedReply: ResponseSink {
 
   func closeGracefully(reason: String) { self.sink.closeGracefully(reason: reason) }
   func mute(for duration: Duration) { self.sink.mute(for: duration) }
+  var isDisconnected: Bool { self.sink.isDisconnected }
 }

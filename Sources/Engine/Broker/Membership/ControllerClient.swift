@@ -18,13 +18,14 @@ final class ControllerClient: Sendable {
 
   /// Has the active controller decide `request`, whoever that is in the course of `timeout`.
   func askController<Request: ApiRequest>(
-    _ request: Request, timeout: Duration, isUndecided: @escaping @Sendable (Request.Response) -> Bool,
+    _ request: Request, timeout: Duration, for client: (any ResponseSink)? = nil,
+    isUndecided: @escaping @Sendable (Request.Response) -> Bool,
     answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
   ) {
     // Whoever asked looks at the outcome next, and here. That includes the logs of a topic that it created or deleted.
     let position = self.logWork.position
     RepeatedCall(
-      request, timeout: timeout, channel: self.channel, environment: self.node.environment, isUndecided: isUndecided,
+      request, timeout: timeout, channel: self.channel, environment: self.node.environment, client: client, isUndecided: isUndecided,
       answer: { result in self.metadata.afterChanges { self.logWork.afterJobs(since: position) { answer(result) } } }
     ).start()
   }

@@ -11,19 +11,21 @@ final class RepeatedCall<Request: ApiRequest>: Sendable {
   private let environment: any Environment
   private let request: Request
   private let deadline: Instant
+  private let client: (any ResponseSink)?
   private let isUndecided: @Sendable (Request.Response) -> Bool
   private let answer: @Sendable (Result<Request.Response, ApiError>) -> Void
 
   /// - Parameters:
+  ///   - client: nothing is repeated once it has gone, because it may have sent a correction elsewhere.
   ///   - isUndecided: the answer says that its author is not the controller.
   ///   - answer: called once, with REQUEST_TIMED_OUT where nobody decided.
   init(
-    _ request: Request, timeout: Duration, channel: any ControllerChannel, environment: any Environment,
+    _ request: Request, timeout: Duration, channel: any ControllerChannel, environment: any Environment, client: (any ResponseSink)? = nil,
     isUndecided: @escaping @Sendable (Request.Response) -> Bool,
     answer: @escaping @Sendable (Result<Request.Response, ApiError>) -> Void
   ) {
     (self.channel, self.environment, self.request) = (channel, environment, request)
-    self.deadline = environment.now() + timeout
+    (self.deadline, self.client) = (environment.now() + timeout, client)
     (self.isUndecided, self.answer) = (isUndecided, answer)
   }
 
@@ -31,7 +33,7 @@ final class RepeatedCall<Request: ApiRequest>: Sendable {
 
   private func attempt(number: Int) {
     let left = self.deadline - self.environment.now()
-    guard left > .zero else {
+    guard left > .zero, number == 0 || self.client?.isDisconnected != true else {
       let message = "Timed out waiting for a controller. The request may still take effect."
       return self.answer(.failure(ApiError(.requestTimedOut, message)))
     }

@@ -37,6 +37,7 @@ final class ThrottledReply: ResponseSink {
   func close(reason: String) { self.sink.close(reason: reason) }
   func closeGracefully(reason: String) { self.sink.closeGracefully(reason: reason) }
   func mute(for duration: Duration) { self.sink.mute(for: duration) }
+  var isDisconnected: Bool { self.sink.isDisconnected }
   var recordMemoryAllowance: Int { self.sink.recordMemoryAllowance }
 }
 

@@ -32,7 +32,7 @@ final class ForwardingManager: Sendable {
     // The frame is a part of a read buffer that others need.
     let envelope = self.envelope(ByteBuffer(bytes: frame.readableBytesView), context)
     self.controllerClient.askController(
-      envelope, timeout: timeout, isUndecided: { $0.errorCode == .notController },
+      envelope, timeout: timeout, for: context.reply.sink, isUndecided: { $0.errorCode == .notController },
       answer: { result in
         switch result {
         case .success(let response) where response.errorCode == .none:
@@ -53,7 +53,7 @@ final class ForwardingManager: Sendable {
   ) {
     let envelope = self.envelope(context.frame(for: request), context)
     self.controllerClient.askController(
-      envelope, timeout: timeout, isUndecided: { $0.errorCode == .notController },
+      envelope, timeout: timeout, for: context.reply.sink, isUndecided: { $0.errorCode == .notController },
       answer: { result in
         answer(
           result.flatMap { response in

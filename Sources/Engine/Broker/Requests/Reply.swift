@@ -31,6 +31,8 @@ public protocol ResponseSink: AnyObject, Sendable {
   var recordMemoryAllowance: Int { get }
   /// Reads and serves no further request for `duration` (KIP-219). Call it from any thread.
   func mute(for duration: Duration)
+  /// The client has closed its side of the connection. Read it from any thread.
+  var isDisconnected: Bool { get }
 }
 
 extension ResponseSink {
@@ -38,6 +40,7 @@ extension ResponseSink {
   /// A sink that queues no responses needs no limit.
   public var recordMemoryAllowance: Int { .max }
   public func mute(for duration: Duration) {}
+  public var isDisconnected: Bool { false }
   public func closeGracefully(reason: String) { self.close(reason: reason) }
 }
 

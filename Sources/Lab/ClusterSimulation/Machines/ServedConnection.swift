@@ -83,6 +83,8 @@ final class ServedConnection: ResponseSink, Sendable {
 
   // MARK: - ResponseSink
 
+  var isDisconnected: Bool { self.state.withLock { $0.isClosed } }
+
   func deliver(_ frame: OutgoingFrame?, slot: UInt64) {
     let mustSend = self.state.withLock { state in
       if state.isClosed { return false }

@@ -9,18 +9,24 @@ package struct AssignedReplicas: Equatable {
   let partitions: [TopicPartition]
   /// Of `partitions`, those that have no replica on another broker.
   let onlyCopies: [TopicPartition]
+  /// Those without a leader for which this broker is the last in the ISR and ELR.
+  let lastComplete: [TopicPartition]
   package let count: Int
 
   /// - Parameter count: the controller's count, if it has one.
   init(on node: Int32, in topics: [TopicDescription], count: Int? = nil) {
     var (partitions, onlyCopies) = ([TopicPartition](), [TopicPartition]())
+    var lastComplete: [TopicPartition] = []
     for topic in topics {
       for partition in topic.partitions where partition.replicas.contains(node) {
         let id = TopicPartition(topic: topic.name, partition: partition.partition)
         partitions.append(id)
         if partition.replicas.count == 1 { onlyCopies.append(id) }
+        let complete: [Int32] = partition.inSyncReplicas + (partition.eligibleLeaderReplicas ?? [])
+        if partition.leader == nil, partition.replicas.count > 1, complete == [node] { lastComplete.append(id) }
       }
     }
+    self.lastComplete = lastComplete.sorted()
     (self.node, self.partitions, self.onlyCopies, self.count) = (node, partitions.sorted(), onlyCopies.sorted(), count ?? partitions.count)
   }
 
@@ -47,6 +53,13 @@ package struct AssignedReplicas: Equatable {
     let names = self.partitions.isEmpty ? "" : " (\(Self.names(self.partitions)))"
     let only = self.onlyCopies.isEmpty ? "" : ", including the only copy of \(Self.names(self.onlyCopies))"
     return Self.replicas(self.count) + names + only
+  }
+
+  /// Nil if unregistering the broker leaves no partition without a complete replica.
+  package var electionWarning: String? {
+    if self.lastComplete.isEmpty { return nil }
+    return "broker \(self.node) is the last one with all committed records of \(Self.names(self.lastComplete)). Start it if you can: once "
+      + "it is unregistered, only an unclean election brings them online"
   }
 
   package var repair: String { "apus cluster decommission \(self.node)" }

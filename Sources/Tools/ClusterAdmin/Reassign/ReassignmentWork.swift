@@ -187,7 +187,9 @@ package struct ReplicaSurvey {
     reassignments.sorted { $0.key < $1.key }.map { id, reassignment in
       var copied: [Int32: Int64] = [:]
       for broker in reassignment.adding { copied[broker] = self.byteCounts[broker]?[id] }
-      return ReassignmentProgress(id: id, reassignment: reassignment, byteCount: self.byteCount(of: id), copied: copied)
+      // An unfinished copy does not tell the size.
+      let isKnown: Bool = (reassignment.original + [self.leaders[id]].compactMap { $0 }).contains { self.byteCounts[$0]?[id] != nil }
+      return ReassignmentProgress(id: id, reassignment: reassignment, byteCount: isKnown ? self.byteCount(of: id) : nil, copied: copied)
     }
   }
 }

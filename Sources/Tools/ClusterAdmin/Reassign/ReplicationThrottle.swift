@@ -65,7 +65,7 @@ package enum ReplicationThrottle {
     let freeTopics = Set(topics).subtracting(under.keys.map(\.topic))
     let freeBrokers = Set(brokers).subtracting(under.values.flatMap(\.replicas))
     if freeTopics != Set(topics) || freeBrokers != Set(brokers) {
-      log("Note: the throttle remains for other ongoing reassignments; `apus cluster reassign unthrottle` removes it")
+      log("Note: any throttle remains for the ongoing reassignments; `apus cluster reassign unthrottle` removes it")
     }
     return await Self.clear(topics: freeTopics.sorted(), brokers: freeBrokers.sorted(), admin)
   }

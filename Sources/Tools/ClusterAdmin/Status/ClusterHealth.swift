@@ -98,6 +98,7 @@ package struct ClusterHealth {
   package let racks: RackCheck
   private(set) var counts = Counts()
   private var topicUnderMinRacks: String = ""
+  private var leaderless: [TopicPartition] = []
   /// Those that are down and have a replica of a partition without a leader.
   private var awaitedBrokers: Set<Int32> = []
   /// By broker: partitions that it leads, and that it holds.
@@ -197,6 +198,7 @@ package struct ClusterHealth {
     for replica in partition.replicas { self.replicas[replica, default: 0] += 1 }
     if partition.leader == nil {
       let fenced: [Int32] = state.cluster.brokers.filter { $0.isFenced == true }.map(\.id)
+      self.leaderless.append(TopicPartition(topic: topic, partition: partition.partition))
       self.awaitedBrokers.formUnion(partition.replicas.filter(fenced.contains))
     }
     let reassignment = state.reassignments[TopicPartition(topic: topic, partition: partition.partition)]
@@ -219,7 +221,10 @@ package struct ClusterHealth {
     if self.counts.offline > 0 {
       let brokers: String = (self.awaitedBrokers.count == 1 ? "broker " : "brokers ") + ClusterText.list(self.awaitedBrokers.sorted())
       let fix: String = "bring back \(brokers); after a crash, even a replica that runs leads only once its log was compared with others"
-      self.note(.unavailable, "\(partitions(self.counts.offline)) without a leader", fix: self.awaitedBrokers.isEmpty ? nil : fix)
+      let election: String =
+        "if \(AssignedReplicas.names(self.leaderless)) stay\(self.leaderless.count == 1 ? "s" : "") offline, run `apus storage status`, "
+        + "then `apus cluster elect --unclean --all --preview`"
+      self.note(.unavailable, "\(partitions(self.counts.offline)) without a leader", fix: self.awaitedBrokers.isEmpty ? election : fix)
     }
     if let count = self.tiering?.unservedCount, count > 0 {
       self.note(.unavailable, "\(partitions(count)) not served until the remote log can be read")

@@ -77,6 +77,7 @@ struct ClusterUnregister: AsyncParsableCommand {
     if let left, left.count > 0 {
       StandardError.line("Warning: broker \(self.node) is still assigned \(left.text); move them with `\(left.repair)`")
     }
+    if let warning = left?.electionWarning { StandardError.line("Warning: \(warning)") }
     try self.confirmation.ask("Unregister broker \(self.node)?")
     try await admin.unregisterBroker(self.node)
     guard self.json else { return }

@@ -69,20 +69,29 @@ struct StorageGiveUp: AsyncParsableCommand {
   private func wait(for partitions: Set<TopicPartition>, _ admin: KafkaAdmin) async throws {
     let (deadline, names) = (ContinuousClock.now + self.client.timeout.duration, Set(partitions.map { $0.topic }).sorted())
     while true {
-      var (pending, leaderless) = (partitions, Set<String>())
+      var (pending, leaderless, holders) = (partitions, Set<String>(), Set<Int32>())
       for topic in try await admin.storage(of: self.node).results.flatMap({ $0.topics }) {
         pending.subtract(topic.partitions.map { TopicPartition(topic: topic.name, partition: $0.partitionIndex) })
       }
-      for (name, result) in zip(names, try await admin.describeTopics(names)) {
-        for partition in try result.get().partitions where partition.leader == nil {
+      for result in try await admin.describePartitions(names) {
+        let topic: TopicDescription = try result.get()
+        for partition in topic.partitions where partition.leader == nil {
+          let name: String = topic.name
           let id = TopicPartition(topic: name, partition: partition.partition)
           guard partitions.contains(id) else { continue }
-          if partition.replicas.count == 1 { pending.insert(id) } else { leaderless.insert(name) }
+          let complete: [Int32] = (partition.inSyncReplicas + (partition.eligibleLeaderReplicas ?? [])).filter { $0 != self.node }
+          holders.formUnion(complete)
+          if partition.replicas.count == 1 { pending.insert(id) } else if complete.isEmpty { leaderless.insert(name) }
         }
       }
       guard let first = pending.min() else {
+        for holder in holders.sorted() {
+          StandardError.line("Start broker \(holder): it has all committed records of partitions that are offline. No election is needed.")
+        }
         for name in leaderless.sorted() {
-          StandardError.line("To elect the longest log: apus cluster elect --unclean --topic \(TerminalText.escaped(name))")
+          StandardError.line(
+            "Start the other replicas' brokers, then see what an election would lose: "
+              + "apus cluster elect --unclean --topic \(TerminalText.escaped(name)) --preview")
         }
         return
       }

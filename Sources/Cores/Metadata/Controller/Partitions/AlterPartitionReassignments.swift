@@ -106,7 +106,8 @@ public struct AlterPartitionReassignments: RetriableRequest {
     }
     throw ApiError(
       .invalidReplicaAssignment,
-      "The reassignment cannot be cancelled: no original replica is in the ISR, and unclean.leader.election.enable is false.")
+      "The reassignment cannot be cancelled: no original replica is in the ISR, and unclean.leader.election.enable is false. "
+        + "Bring back an original replica first.")
   }
 
   private func begin(_ replicas: [NodeID], _ image: MetadataImage, _ plan: inout PartitionPlan) throws(ApiError) {

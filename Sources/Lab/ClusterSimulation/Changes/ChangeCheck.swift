@@ -159,6 +159,10 @@ final class ChangeCheck: Sendable {
       guard change.partition.topicID == state.topicID, change.after.leaderEpoch > state.lossEpoch,
         let leader = holdings.first(where: { $0.node.id == change.after.leader && $0.isCurrent })
       else { return }
+      // Every record is older than an unclean election whose leader could not be read, and which may have lost any of them.
+      if change.reason != .uncleanElection, change.after.uncleanChoiceEpoch > state.lossEpoch {
+        return self.strikeOff(missingFrom: leader, in: change.after.leaderEpoch, &state)
+      }
       for record in state.records where !record.mayBeDeleted && record.offset >= leader.start && !leader.has(record) {
         guard change.reason != .uncleanElection, record.offset >= leader.end || leader.timestamps[record.offset] != nil else { continue }
         if let holder = holdings.first(where: { $0.isCurrent && image.isActive($0.node.id) && $0.has(record) }) {
@@ -177,6 +181,8 @@ final class ChangeCheck: Sendable {
 
   private func strikeOff(missingFrom leader: Holding, in epoch: LeaderEpoch, _ state: inout State) {
     state.records.removeAll { !leader.has($0) }
+    // This leader may come from outside the ISR, where nobody asked it to sync.
+    for index in state.records.indices where self.now < state.unsyncedAt + .seconds(1) { state.records[index].isSynced = false }
     (state.lossEpoch, state.lossAt, state.deletedEnd) = (epoch, self.now, .zero)
   }
 
@@ -243,16 +249,13 @@ final class ChangeCheck: Sendable {
     return holding
   }
 
-  /// A replica that joins under `flush.policy=os` has synced nothing, so earlier records lose the guarantee too.
   private func noteFlushPolicy(_ image: MetadataImage, _ partition: PartitionImage, _ state: inout State) {
     let skipsSyncs: Bool = state.brokers.contains { node in
       if node.id == partition.leader, !Self.syncs(node.id, by: image) { return true }
       guard let applied = node.life?.broker?.appliedImage else { return false }
       return Self.registration(in: applied)?.leader == node.id && !Self.syncs(node.id, by: applied)
     }
-    guard skipsSyncs else { return }
-    state.unsyncedAt = self.now
-    for index in state.records.indices { state.records[index].isSynced = false }
+    if skipsSyncs { state.unsyncedAt = self.now }
   }
 
   private func noteDeletions(_ holdings: [Holding], _ state: inout State) {

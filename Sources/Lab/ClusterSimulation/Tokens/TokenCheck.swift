@@ -12,6 +12,8 @@ struct TokenCheck: Sendable {
     let id: String
     let hmac: ByteBuffer
     let expiry: Int64
+    /// Its lifetime ends in seconds by the clock that issued it, however far ahead that is.
+    var isShortLived: Bool = false
   }
 
   /// How far the wall clocks of two nodes can be apart, and a short token's lifetime.

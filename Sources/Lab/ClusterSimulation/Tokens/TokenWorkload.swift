@@ -51,7 +51,8 @@ final class TokenWorkload: Sendable {
     self.client.anyPeer().call(CreateDelegationTokenRequest(maxLifetimeMs: lifetimeMs), timeout: self.timeout) { result in
       guard let response = try? result.get(), self.succeeded(response.errorCode, "creating a token") else { return }
       self.client.board.count(.tokenCreated)
-      let token = TokenCheck.Token(id: response.tokenId, hmac: response.hmac, expiry: response.expiryTimestampMs)
+      let token = TokenCheck.Token(
+        id: response.tokenId, hmac: response.hmac, expiry: response.expiryTimestampMs, isShortLived: lifetimeMs >= 0)
       // A clock that has jumped ahead gives a short-lived token hours.
       let isLasting: Bool = token.expiry > self.client.environment.wallClock().rawValue + 1_800_000
       self.state.withLock { if lifetimeMs < 0 || isLasting { $0.check.valid.append(token) } else { $0.check.expiring.append(token.id) } }
@@ -62,7 +63,7 @@ final class TokenWorkload: Sendable {
   private func change(revokes: Bool) {
     guard let token = self.state.withLock({ $0.check.valid.count > 2 ? $0.check.valid.popLast() : nil }) else { return }
     let peer = self.client.anyPeer()
-    if revokes {
+    if revokes || token.isShortLived {
       return peer.call(ExpireDelegationTokenRequest(hmac: token.hmac, expiryTimePeriodMs: -1), timeout: self.timeout) { result in
         guard let response = try? result.get(), self.succeeded(response.errorCode, "revoking token \(token.id)") else { return }
         self.client.board.count(.tokenRevoked)

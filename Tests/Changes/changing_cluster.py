@@ -285,6 +285,19 @@ class ChangingCluster(Zones):
         for segment, size in self.unsynced_segments(number).items():
             os.truncate(segment, size)
 
+    def lose_leader_with(self, records, **more):
+        """Only broker 1 gets these records, and is killed."""
+        followers = [number for number in self.partition().isr_nodes if number != 1]
+        for number in followers:
+            self.pause(number)
+        # Their waiting fetches expire meanwhile.
+        self.wait_for_heartbeats(1)
+        assert requests.produce(self.nodes[1], records, acks=1, **more) is None
+        self.kill(1)
+        for number in followers:
+            self.resume(number)
+        self.wait_for_isr(*followers)
+
     def replace_disk(self, number):
         """Gives a broker that is down an empty one."""
         shutil.rmtree(self.nodes[number].data)

@@ -1,6 +1,7 @@
 """Requests to one chosen broker, without retries. A client library could choose a broker that is paused or has late metadata."""
 
 import struct
+from types import SimpleNamespace
 
 from kafka.errors import for_code
 from kafka.protocol import admin, consumer, metadata, producer
@@ -15,6 +16,8 @@ TOPIC_RESOURCE = 2
 TIMEOUT_MS = 30_000
 # kafka-python has other names for these.
 RENAMED = {6: "NOT_LEADER_OR_FOLLOWER", 39: "INVALID_REPLICA_ASSIGNMENT"}
+# For `produce`: the first batch of a producer without transactions.
+IDEMPOTENT = SimpleNamespace(name=None, producer_id=7_000, epoch=0, sequence=0)
 
 
 def call(node, request):
@@ -83,9 +86,8 @@ def produce(node, records, timeout_ms=TIMEOUT_MS, transaction=None, timestamp=No
     return error(call(node, request).responses[0].partition_responses[0].error_code)
 
 
-def stored_records(node):
+def stored_records(node, offset=0):
     """The records in the leader's log, with tombstones and transaction markers."""
-    offset = 0
     while True:
         request = consumer.FetchRequest[4](replica_id=-1, max_bytes=1 << 20, topics=[(TOPIC, [(0, offset, 1 << 20)])])
         response = call(node, request).responses[0].partitions[0]

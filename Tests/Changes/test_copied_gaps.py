@@ -2,7 +2,8 @@
 
 import pytest
 
-from changing_cluster import HOUR_MS, SMALL_SEGMENTS
+import single_requests as requests
+from changing_cluster import HOUR_MS, NEW, SMALL_SEGMENTS
 from compacted_backups import random_padding, stored_values, write_padding
 from single_requests import TOPIC
 
@@ -88,3 +89,27 @@ def test_a_returning_replica_gets_a_tombstone_whose_replacement_is_lost(cluster,
     let_the_copy_lead(cluster)
     cluster.write(["last:value"])
     assert stored_values(cluster, 3, b"key")[-1:] == [None]
+
+
+def test_uncommitted_records_do_not_survive_in_a_gap_at_the_start_of_the_log(brokers):
+    cluster = brokers(4)
+    cluster.create_topic([1, 2, 3], SMALL_SEGMENTS | {"cleanup.policy": "compact,delete"}, ["a:1", "b:1"])
+    cluster.stop(3)
+    cluster.lose_leader_with(NEW[:4], transaction=requests.IDEMPOTENT)
+    for number in range(8):
+        cluster.write([f"hot:v{number}"])
+    cluster.close_segment()
+    cluster.close_segment()
+    cluster.wait_for(lambda: b"v6" not in cluster.log_bytes(2), "the old values are compacted away")
+    assert requests.delete_records(cluster.nodes[2], 4) is None
+    # Broker 3 does not learn where the epoch of its first batch began.
+    cluster.restart(3)
+    cluster.wait_for_isr(2, 3)
+    cluster.stop(2)
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 3)
+    cluster.stop(3)
+
+    cluster.expect_records(["hot:v7"])
+    cluster.write(NEW[:4], transaction=requests.IDEMPOTENT)
+    cluster.expect_records(["hot:v7", *NEW[:4]])

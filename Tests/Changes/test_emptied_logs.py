@@ -1,11 +1,10 @@
 """A log whose records were all deleted has no leader epoch. An election still neither revives its records nor reuses its offsets."""
 
 import shutil
-from types import SimpleNamespace
 
 import single_requests as requests
-from changing_cluster import NEW, OLD, WITHOUT_SYNCS
-from single_requests import TOPIC
+from changing_cluster import NEW, OLD, SMALL_SEGMENTS, WITHOUT_SYNCS
+from single_requests import IDEMPOTENT, TOPIC
 
 END = len(OLD + NEW)
 
@@ -58,39 +57,24 @@ def test_an_emptied_log_keeps_its_offsets_after_an_earlier_comparison(brokers):
     expect_only_the_next_record(cluster)
 
 
-def lose_the_leader_with(cluster, records, **more):
-    """Only broker 1 gets these records. Broker 2 then leads."""
-    followers = [number for number in cluster.partition().isr_nodes if number != 1]
-    for number in followers:
-        cluster.pause(number)
-    # Their waiting fetches expire meanwhile.
-    cluster.wait_for_heartbeats(1)
-    assert requests.produce(cluster.nodes[1], records, acks=1, **more) is None
-    cluster.kill(1)
-    for number in followers:
-        cluster.resume(number)
-    cluster.wait_for_isr(*followers)
-
-
 def test_a_retry_is_no_duplicate_of_a_batch_that_only_a_former_leader_had(brokers):
     cluster = brokers(3)
     cluster.create_topic([1, 2])
-    idempotent = SimpleNamespace(name=None, producer_id=7_000, epoch=0, sequence=0)
-    lose_the_leader_with(cluster, NEW, transaction=idempotent)
+    cluster.lose_leader_with(NEW, transaction=IDEMPOTENT)
     cluster.write(OLD[:len(NEW)])
     delete_all_records(cluster, leader=2)
     cluster.restart(1)
     cluster.wait_for_isr(1, 2)
     cluster.stop(2)
 
-    cluster.write(NEW, transaction=idempotent)
+    cluster.write(NEW, transaction=IDEMPOTENT)
     cluster.expect_records(NEW)
 
 
 def test_the_uncommitted_records_of_a_former_leader_do_not_continue_an_emptied_log(brokers):
     cluster = brokers(4)
     cluster.create_topic([1, 2, 3], {"flush.policy": "os", "min.insync.replicas": 2})
-    lose_the_leader_with(cluster, ["uncommitted:value"] * 20)
+    cluster.lose_leader_with(["uncommitted:value"] * 20)
     cluster.write(NEW)
     delete_all_records(cluster, leader=2)
     cluster.kill(3, 2)
@@ -117,3 +101,26 @@ def test_records_stay_that_were_written_after_an_elected_log_was_given_up(broker
     cluster.stop(1)
     cluster.restart(1)
     cluster.expect_records(OLD)
+
+
+def test_an_emptied_replica_does_not_keep_a_transaction_whose_marker_is_gone(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2], {"cleanup.policy": "compact,delete", "delete.retention.ms": 100, **SMALL_SEGMENTS})
+    requests.Transaction(cluster).write(NEW)
+    delete_all_records(cluster)
+    cluster.stop(2)
+    cluster.reassign(1)
+    # A new instance of the producer aborts the transaction.
+    requests.Transaction(cluster)
+
+    def is_marker_gone():
+        cluster.close_segment()
+        return not any(batch.is_control_batch for batch, _ in requests.stored_records(cluster.nodes[1], END))
+
+    cluster.wait_for(is_marker_gone, "compaction has removed the marker")
+    cluster.reassign(1, 2)
+    cluster.restart(2)
+    cluster.wait_for_isr(1, 2)
+    cluster.stop(1)
+    cluster.write(["next:value"])
+    cluster.expect_records(["next:value"], "--read-committed")

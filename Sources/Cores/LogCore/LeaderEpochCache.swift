@@ -39,6 +39,11 @@ public struct LeaderEpochCache: Hashable, Sendable {
     return (known, self.entries[above].startOffset)
   }
 
+  /// Where the first known epoch begins, if `epoch` is older. Compaction may have left a gap before that, whose epochs nobody knows.
+  public func unknownEnd(after epoch: LeaderEpoch) -> Offset? {
+    self.entries.first.flatMap { epoch != .unknown && epoch < $0.epoch ? $0.startOffset : nil }
+  }
+
   /// The epoch that the record at `offset` was written in; nil if older than what is kept.
   public func epoch(at offset: Offset) -> LeaderEpoch? {
     let above = self.firstIndex { $0.startOffset > offset }

@@ -69,7 +69,7 @@ extension FollowerMachine {
 
   mutating func conclude(_ answer: FetchAnswer, _ now: Instant, into effects: inout [Effect]) {
     // An answer to a request of another epoch, or from before a truncation.
-    guard self.phase == .fetching else { return }
+    guard self.phase == .fetching, !self.isCutting else { return }
     if answer.mustSync {
       self.owesSync = self.log.flushedOffset < self.log.logEndOffset
       self.requestFlushIfNeeded(into: &effects)
@@ -90,17 +90,18 @@ extension FollowerMachine {
     if answer.records == nil { self.lastWait = nil }
     self.leaderLogStartOffset = max(.zero, answer.logStartOffset)
     if let divergence = answer.divergence { return self.cut(divergence, into: &effects) }
-    if !exchange(&self.isCompared, with: true), self.hasUncomparedRecords {
+    if !self.isCompared, self.hasUncomparedRecords {
       effects.append(.trace(.restarted(at: self.leaderLogStartOffset, from: self.log.logEndOffset)))
-      return effects.append(.restart(at: self.leaderLogStartOffset))
+      return self.beginCut(.restart(at: self.leaderLogStartOffset), into: &effects)
     }
+    self.isCompared = true
     self.leaderCompaction.note(answer.compactionNotice, in: self.epoch)
     if self.tombstones.mustCopyAgain(self.log, under: answer.compaction, in: self.epoch), let marks = answer.compaction,
       self.mutant != .resumesAfterMissedTombstones
     {
       let (start, end): (Offset, Offset) = (self.leaderLogStartOffset, self.log.logEndOffset)
       effects.append(.trace(.missedTombstones(logEndOffset: end, removedEnd: marks.removedTombstonesEnd, restartOffset: start)))
-      return effects.append(.restart(at: start))
+      return self.beginCut(.restart(at: start), into: &effects)
     }
     self.leaderHighWatermark = answer.highWatermark
     self.advanceHighWatermark(into: &effects)
@@ -229,10 +230,15 @@ extension FollowerMachine {
       // that the leader has is missing here, from its start on.
       let start = min(offset, self.leaderLogStartOffset)
       effects.append(.trace(.restarted(at: start, from: self.log.logEndOffset)))
-      return effects.append(.restart(at: start))
+      return self.beginCut(.restart(at: start), into: &effects)
     }
     effects.append(.trace(.truncated(from: self.log.logEndOffset, to: offset, cause)))
-    effects.append(.truncate(to: offset))
+    self.beginCut(.truncate(to: offset), into: &effects)
+  }
+
+  private mutating func beginCut(_ cut: Effect, into effects: inout [Effect]) {
+    self.isCutting = self.mutant != .fetchesBeforeCut
+    effects.append(cut)
   }
 
   mutating func truncate(to endOffset: Offset, _ lastEpoch: LeaderEpoch, into effects: inout [Effect]) {
@@ -243,7 +249,7 @@ extension FollowerMachine {
     self.log.flushedOffset = min(self.log.flushedOffset, endOffset)
     self.log.highWatermark = min(self.log.highWatermark, endOffset)
     self.lastEpoch = lastEpoch
-    (self.leaderReadOffset, self.lastEpochKnownFrom) = (nil, endOffset)
+    (self.leaderReadOffset, self.lastEpochKnownFrom, self.isCutting) = (nil, endOffset, false)
     if self.mutant == .truncatesOnce { self.lastEpoch = .unknown }
     self.resume(into: &effects)
   }
@@ -272,7 +278,8 @@ extension FollowerMachine {
   mutating func restart(at offset: Offset, logStartOffset: Offset, _ lastEpoch: LeaderEpoch, into effects: inout [Effect]) {
     self.log = LogPositions(logStartOffset: logStartOffset, logEndOffset: offset, flushedOffset: offset, highWatermark: offset)
     self.lastEpoch = lastEpoch
-    (self.leaderReadOffset, self.lastEpochKnownFrom, self.copiesAgain) = (nil, offset, false)
+    (self.leaderReadOffset, self.lastEpochKnownFrom, self.copiesAgain, self.isCutting) = (nil, offset, false, false)
+    self.tombstones.noteRestart()
     if self.phase == .askingOffsets { self.phase = .fetching }
     self.resume(into: &effects)
   }

@@ -81,7 +81,7 @@ public struct FollowerMachine: Sendable {
     case answered(FetchAnswer)
     /// The records of `append` are in the log, the last of them from `lastEpoch`.
     case appended(endOffset: Offset, lastEpoch: LeaderEpoch)
-    /// The records of `append` were refused; the log is as before.
+    /// The records of `append` were refused, or a cut has failed; the log is as before.
     case appendFailed(ErrorCode)
     /// The disk was full and has room again.
     case thereIsRoom
@@ -165,8 +165,10 @@ public struct FollowerMachine: Sendable {
   public private(set) var isElectable: Bool = false
   /// The log is emptied before the next fetch, because the leader may never have had the records that would fill its gaps.
   var copiesAgain: Bool = false
-  /// This leader has accepted a fetch position.
+  /// This leader has accepted a fetch position, and the log matches its own up to there.
   var isCompared: Bool = false
+  /// A truncation or a restart is not done yet. Nothing is fetched or appended meanwhile, since it would be removed too.
+  var isCutting: Bool = false
   var cutCause = ReplicationEvent.TruncationCause.beyondLeaderEnd
   #if APUS_MUTANTS
     public var mutant: Mutant?
@@ -196,7 +198,7 @@ public struct FollowerMachine: Sendable {
     case .answered(let answer): self.conclude(answer, now, into: &effects)
     case .appended(let endOffset, let lastEpoch): self.append(to: endOffset, lastEpoch, into: &effects)
     case .appendFailed(let error):
-      self.leaderReadOffset = nil
+      (self.leaderReadOffset, self.isCutting) = (nil, false)
       // The records came over the network for nothing, and will again. Where nobody waits for them there is time.
       self.backOff(error, waitMax: self.isInSync ? nil : max(self.settings.backoffMax, .seconds(30)), now, into: &effects)
     case .thereIsRoom:
@@ -206,7 +208,6 @@ public struct FollowerMachine: Sendable {
     case .truncated(let endOffset, let lastEpoch): self.truncate(to: endOffset, lastEpoch, into: &effects)
     case .restarted(let offset): self.restart(at: offset, logStartOffset: offset, .unknown, into: &effects)
     case .skippedRemoteLog(let offsets, let lastEpoch):
-      self.tombstones.noteSkippedRemoteLog()
       self.restart(at: offsets.upperBound, logStartOffset: offsets.lowerBound, lastEpoch, into: &effects)
     case .flushBegan: self.flushIsRequested = false
     case .flushed(let offset): self.flush(upTo: offset, into: &effects)
@@ -268,7 +269,7 @@ public struct FollowerMachine: Sendable {
     self.leader = registration.leader
     self.leaderHighWatermark = .unknown
     self.leaderReadOffset = nil
-    self.isCompared = false
+    (self.isCompared, self.isCutting) = (false, false)
     self.lastWait = nil
     guard registration.leader != .none else {
       self.phase = .idle
@@ -301,7 +302,7 @@ public struct FollowerMachine: Sendable {
 
   /// Asks for what comes next, once all before it counts as held.
   mutating func resume(into effects: inout [Effect]) {
-    guard self.phase == .fetching else { return }
+    guard self.phase == .fetching, !self.isCutting else { return }
     // The outcome of the append resumes.
     if self.isAppending { return self.requestFlushIfNeeded(into: &effects) }
     if self.durableEnd < self.log.logEndOffset, self.mutant != .claimsUnflushed { return self.requestFlushIfNeeded(into: &effects) }

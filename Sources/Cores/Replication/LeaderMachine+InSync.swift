@@ -174,6 +174,7 @@ extension LeaderMachine {
     else { return }
     let wait: Duration = lag * 2 + .milliseconds(200)
     (self.followers[index].awaitedUntil, self.followers[index].nextWaitAt) = (now + wait, now + wait * 10)
+    self.followers[index].wasAwaited = false
   }
 
   mutating func proposeExpansion(_ now: Instant, into effects: inout [Effect]) {

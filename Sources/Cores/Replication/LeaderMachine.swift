@@ -318,7 +318,9 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     let unflushed = self.log.logEndOffset - self.log.flushedOffset
     guard !self.flushIsRequested, unflushed > 0 else { return }
     let policy = self.settings.flushPolicy
-    guard policy.durability == .flushed || unflushed >= policy.unflushedRecordsMax else { return }
+    // Elected from outside the ISR, it may not have synced what was committed under `fsync`.
+    let owesSync: Bool = self.isRecovering && self.log.flushedOffset < self.epochStartOffset
+    guard policy.durability == .flushed || owesSync || unflushed >= policy.unflushedRecordsMax else { return }
     self.flushIsRequested = true
     effects.append(.requestFlush)
   }

@@ -11,6 +11,16 @@ public struct CompactionMarks: Hashable, Sendable {
     self.removedTombstonesEnd = removedTombstonesEnd
     self.removalCount = removalCount
   }
+
+  /// What a follower that may lack committed records is told.
+  ///
+  /// - Parameter unknownEnd: if the follower's log ends in a gap at the start of the leader's, the end of that gap. The two cannot be
+  ///   compared there, so the follower has to copy the log again, as if it had missed a tombstone.
+  public static func told(_ own: CompactionMarks?, unknownEnd: Offset?) -> CompactionMarks? {
+    guard let unknownEnd else { return own }
+    let end: Offset = max(own?.removedTombstonesEnd ?? .zero, unknownEnd + 1)
+    return CompactionMarks(removedTombstonesEnd: end, removalCount: own?.removalCount ?? 0)
+  }
 }
 
 /// Decides whether a follower may resume its log, or has to copy it again.
@@ -28,13 +38,13 @@ struct MissedTombstoneRule: Sendable {
 
   private var source: Source = .unknown
 
-  /// The log has no local records, although it does not end at its start.
-  mutating func noteSkippedRemoteLog() { self.source = .none }
+  /// The log was emptied with its producer state. One that only deletion has emptied can still have an open transaction.
+  mutating func noteRestart() { self.source = .none }
 
   /// - Parameter marks: nil if the leader sent none.
   mutating func mustCopyAgain(_ log: LogPositions, under marks: CompactionMarks?, in epoch: LeaderEpoch) -> Bool {
     let current: Source = .leader(epoch, removalCount: marks?.removalCount ?? 0)
-    if log.logEndOffset == log.logStartOffset || self.source == .none { self.source = current }
+    if log.logEndOffset == .zero || self.source == .none { self.source = current }
     return marks?.removedTombstonesEnd ?? .zero > log.logEndOffset && self.source != current
   }
 }

@@ -71,4 +71,6 @@ public enum Mutant: String, CaseIterable, Sendable {
   case outrunsFollowers
   /// A follower keeps records that its leader can no longer compare, and what it learned from them.
   case keepsUncomparedRecords
+  /// A follower goes on fetching while its log is still to be cut.
+  case fetchesBeforeCut
 }

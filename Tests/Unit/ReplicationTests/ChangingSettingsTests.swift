@@ -15,6 +15,7 @@ struct ChangingSettingsTests {
     .deletesByStaleConfig: Self.deletesOnlyWithCurrentConfigs, .deletesByOwnClock: Self.deletesByEarlierClock,
     .stampsByOwnClock: Self.correctsAClockThatIsBehind, .joinsUnsynced: Self.joinsOnlyWithSyncedRecords,
     .outrunsFollowers: Self.waitsForAFollowerThatKeepsUp, .keepsUncomparedRecords: Self.dropsUncomparedRecords,
+    .fetchesBeforeCut: Self.waitsForItsCut,
   ]
 
   @Test(arguments: Mutant.allCases.filter { Self.promises[$0] != nil }) func promiseHolds(mutant: Mutant) throws {
@@ -207,9 +208,34 @@ struct ChangingSettingsTests {
       && returning.hears { $0.logStartOffset = Offset(9) }.contains(.restart(at: Offset(9)))
   }
 
+  private static func waitsForItsCut(_ mutant: Mutant?) -> Bool {
+    var follower = Follower(mutant, end: 9)
+    guard follower.restarts(removedEnd: 10) else { return false }
+    let meanwhile =
+      follower.does(.settingsChanged(follower.machine.settings))
+      + follower.hears { $0.records = .init(baseOffset: Offset(9), endOffset: Offset(12)) }
+    return meanwhile.isEmpty && follower.does(.restarted(at: .zero)) == [.fetch(follower.machine.position, notBefore: nil)]
+  }
+
+  @Test func aFailedRestartIsAskedForAgain() {
+    var follower = Follower(nil, end: 9)
+    for _ in 0..<2 {
+      #expect(follower.hears { $0.logStartOffset = Offset(9) }.contains(.restart(at: Offset(9))))
+      _ = follower.does(.appendFailed(.kafkaStorageError))
+    }
+  }
+
   private static func copiesAgainAfterMissedTombstones(_ mutant: Mutant?) -> Bool {
     var follower = Follower(mutant, end: 9)
     return !follower.restarts(removedEnd: 9) && follower.restarts(removedEnd: 10)
+  }
+
+  @Test func aLogThatDeletionHasEmptiedIsNoNewCopy() {
+    var follower = Follower(nil, end: 9)
+    _ = follower.does(.logStartAdvanced(to: Offset(9)))
+    #expect(follower.restarts(removedEnd: 20) == true)
+    _ = follower.does(.restarted(at: Offset(9)))
+    #expect(follower.restarts(removedEnd: 20) == false)
   }
 
   @Test func aNewCopyGoesOnUntilItCanHaveMissedATombstone() {
@@ -226,7 +252,7 @@ struct ChangingSettingsTests {
       let log = LogPositions(logStartOffset: .zero, logEndOffset: Offset(end), flushedOffset: Offset(end), highWatermark: Offset(end))
       return rule.mustCopyAgain(log, under: CompactionMarks(removedTombstonesEnd: Offset(62), removalCount: 0), in: LeaderEpoch(epoch))
     }
-    if hasSkippedRemoteLog { rule.noteSkippedRemoteLog() }
+    if hasSkippedRemoteLog { rule.noteRestart() }
     #expect(!mustCopyAgain(at: hasSkippedRemoteLog ? 37 : 0, epoch: 5) && !mustCopyAgain(at: 50, epoch: 5))
     #expect(mustCopyAgain(at: 61, epoch: 6) && !mustCopyAgain(at: 62, epoch: 6))
   }

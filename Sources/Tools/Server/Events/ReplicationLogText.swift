@@ -27,8 +27,8 @@ enum ReplicationLogText {
     case .restarted(let start, let end):
       "truncating the whole log (end offset \(end)) and restarting at offset \(start): it does not overlap the leader's log"
     case .missedTombstones(let end, let removedEnd, let start):
-      "copying the log again from offset \(start): it ends at offset \(end), and the leader has removed tombstones or transaction "
-        + "markers up to offset \(removedEnd)"
+      "copying the log again from offset \(start): it ends at offset \(end), and compaction has removed what it needs from the "
+        + "leader's log, up to offset \(removedEnd)"
     case .refusedTruncation(let target, let highWatermark, let cause):
       "rejected truncation to offset \(target), below the high watermark \(highWatermark): \(Self.describe(cause))"
     case .fetchFailed(let error, let delay): "replica fetch failed with \(error), retrying in \(delay.wholeMilliseconds) ms"

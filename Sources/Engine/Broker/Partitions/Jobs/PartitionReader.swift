@@ -192,8 +192,11 @@ struct PartitionReader: Sendable {
       }
       read.compactionNotice = state.replica.leader.settings.compaction
       read.mustSync = fetch.syncedOffset != nil && state.replica.leader.awaitsSync(of: replica.node)
-      if state.replica.leader.mayLackCommitted(replica.node, endingAt: start), let marks = state.log.compactionMarks {
-        read.compaction = CompactionMarks(removedTombstonesEnd: marks.removedTombstonesEnd, removalCount: marks.removalCount)
+      if state.replica.leader.mayLackCommitted(replica.node, endingAt: start) {
+        let unknownEnd: Offset? = state.log.leaderEpochs.unknownEnd(after: interest.lastFetchedEpoch)
+        read.compaction = .told(
+          state.log.compactionMarks.map { CompactionMarks(removedTombstonesEnd: $0.removedTombstonesEnd, removalCount: $0.removalCount) },
+          unknownEnd: interest.fetchOffset > read.logStartOffset ? unknownEnd : nil)
       }
       read.logEndOffset = state.log.logEndOffset
       read.owesOffsets = state.replica.leader.owesOffsets(to: replica.node)

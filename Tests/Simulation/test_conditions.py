@@ -132,6 +132,14 @@ REGRESSIONS = [
     (9343308, "--nodes 3 --seconds 26 --faults all --load mixed --conditions floating-addresses"),
     # Under flush.policy=os, a power loss took a new partition's only segment, but not its checkpointed high watermark.
     (9344156, "--nodes 3 --seconds 30 --faults all --load mixed --conditions changes"),
+    # A resync cut uploads that only the leader still had on disk, and the leader failed.
+    (9345400, "--nodes 3 --seconds 21 --faults all --load recovery"),
+    # The workload renewed a token whose lifetime had ended by the clock that issued it.
+    (9345084, "--nodes 3 --seconds 30 --faults all --load varied --conditions adopted,tokens"),
+    # The checker blamed a comparison for what an unclean election had lost.
+    (9346235, "--nodes 3 --seconds 45 --roles separate --faults all --load mixed --conditions changes,tiered-storage"),
+    # A broker opened its logs while its clock was behind, and took that time for the arrival of their records.
+    (9347002, "--nodes 3 --seconds 36 --roles separate --faults all --load varied --conditions changes"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = [

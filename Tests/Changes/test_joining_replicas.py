@@ -5,7 +5,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import single_requests as requests
-from changing_cluster import NEW, OLD
+from changing_cluster import NEW, OLD, SMALL_SEGMENTS
+from compacted_backups import random_padding, stored_values, write_padding
 from Harness.frame_relay import FrameRelay
 
 FETCH = 1
@@ -22,6 +23,28 @@ def test_synced_records_stay_synced_when_they_move_under_a_weaker_policy(brokers
     cluster.lose_power(3)
     cluster.restart(3, 4)
     cluster.expect_records(OLD)
+
+
+def test_a_key_keeps_a_value_when_its_synced_one_was_compacted_away(brokers):
+    cluster = brokers(4, {"replica.fetch.max.bytes": 4_096})
+    cluster.create_topic([1, 2], {"cleanup.policy": "compact", "min.insync.replicas": 2, **SMALL_SEGMENTS}, ["key:fsync", "other:fsync"])
+    cluster.alter("flush.policy", "os")
+    write_padding(cluster, random_padding(60))
+    cluster.write(["key:os"])
+    cluster.close_segment()
+    cluster.close_segment()
+    cluster.wait_for(lambda: stored_values(cluster, 1, b"key") == [b"os"], "the leader compacts")
+    # The copies close no segment, which would sync it.
+    cluster.alter("segment.bytes", 1 << 20)
+    cluster.reassign(3, 4)
+    cluster.wait_for_isr(3, 4)
+
+    cluster.lose_power(4)
+    cluster.lose_power(3)
+    cluster.restart(3, 4)
+    cluster.wait_for_isr(3, 4)
+    cluster.write(NEW)
+    assert "key:os" in cluster.records()
 
 
 def test_a_distant_follower_joins_under_steady_writes(brokers, request):

@@ -31,8 +31,8 @@ extension LeaderMachine {
   var countsOnlySynced: Bool { self.settings.flushPolicy.durability == .flushed && self.mutant != .countsUnsyncedFollowers }
 
   /// Records below this may have been committed under `flush.policy=fsync`, here or by an earlier leader. They stay on the disk of every
-  /// member of the ISR, whatever the policy is now.
-  private var syncedEnd: Offset { self.mutant == .joinsUnsynced ? .zero : max(self.fsyncEnd, self.epochStartOffset) }
+  /// member of the ISR, whatever the policy is now. So do the records that compaction has put in their place.
+  private var syncedEnd: Offset { self.mutant == .joinsUnsynced ? .zero : max(self.fsyncEnd, self.epochStartOffset, self.compactedEnd) }
 
   /// Whether the follower has to sync before it counts, or before it may join.
   func owesSync(_ index: Int) -> Bool {

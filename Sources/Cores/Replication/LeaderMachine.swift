@@ -69,6 +69,8 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     case flushed(upTo: Offset)
     /// Records below `offset` were deleted, by retention or by a client.
     case logStartAdvanced(to: Offset)
+    /// Records below `offset` may have replaced earlier values of their keys.
+    case compacted(upTo: Offset)
     /// A transaction began or ended: the first offset that is not decided; nil if all are.
     case firstUnstableOffsetChanged(Offset?)
     /// A follower asks for records, `refusal(of:)` does not refuse it, and its log does not part from ours before `fetchOffset`.
@@ -154,6 +156,7 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
   var deletedEnd: Offset
   /// Where the committed records ended when `flush.policy=fsync` last stopped to apply.
   var fsyncEnd: Offset = .zero
+  public internal(set) var compactedEnd: Offset = .zero
   /// In the order of their offsets, since offsets are handed out in order.
   var commits: [WaitingOffset] = []
   /// One for each follower with a `parkedAt`.
@@ -215,6 +218,7 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
       self.log.flushedOffset = min(max(self.log.flushedOffset, offset), self.log.logEndOffset)
       self.advanceHighWatermark(now, lease, into: &effects)
     case .logStartAdvanced(let offset): self.advanceLogStart(to: offset, into: &effects)
+    case .compacted(let offset): self.compactedEnd = offset
     case .firstUnstableOffsetChanged(let offset): self.firstUnstableOffset = offset
     case .followerFetched(let fetch): self.observe(fetch, now, lease, into: &effects)
     case .followerAnswered(let node):

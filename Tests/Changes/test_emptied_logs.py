@@ -124,3 +124,26 @@ def test_an_emptied_replica_does_not_keep_a_transaction_whose_marker_is_gone(bro
     cluster.stop(1)
     cluster.write(["next:value"])
     cluster.expect_records(["next:value"], "--read-committed")
+
+
+def test_an_emptied_replica_does_not_keep_a_transaction_of_an_abandoned_history(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2])
+    transaction = requests.Transaction(cluster)
+    cluster.stop(2)
+    transaction.write(NEW)
+    delete_all_records(cluster)
+    cluster.stop(1)
+    cluster.restart(2)
+    cluster.apus("cluster", "elect", "--unclean", "--topic", TOPIC)
+    cluster.wait_for_isr(2)
+    transaction.end(commit=False)
+    cluster.wait_for(lambda: any(requests.stored_records(cluster.nodes[2], len(OLD))), "the marker is written")
+    cluster.write(NEW[1:])
+    delete_all_records(cluster, leader=2)
+
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.stop(2)
+    cluster.write(["next:value"])
+    cluster.expect_records(["next:value"], "--read-committed")

@@ -262,9 +262,9 @@ extension FollowerMachine {
     guard offsets.error == .none else { return self.backOff(offsets.error, now, into: &effects) }
     self.leaderLogStartOffset = offsets.logStartOffset
     let first = offsets.localStart?.offset ?? offsets.logStartOffset
-    if self.copiesAgain || self.log.logEndOffset < first || (self.isEmptyAfterLoss && offsets.logStartOffset < self.log.logStartOffset) {
-      // The leader deleted what we lack, so nobody needs what we have. Or we have nothing, and may lack what it has. Nothing is fetched
-      // before that is done.
+    if self.copiesAgain || self.log.logEndOffset < first || (self.isEmptyAfterLoss && offsets.logStartOffset <= self.log.logStartOffset) {
+      // The leader deleted what we lack, so nobody needs what we have. Or we have nothing, and may lack what it has, or have the
+      // producer state of another history. Nothing is fetched before that is done.
       effects.append(.trace(.restarted(at: first, from: self.log.logEndOffset)))
       effects.append(offsets.localStart.map { .skipRemoteLog($0) } ?? .restart(at: first))
     } else if self.log.logEndOffset > offsets.logEndOffset {

@@ -135,12 +135,12 @@ struct FollowerMachineTests {
   /// Found by reading: it joined without what was written below its start after an unclean election.
   @Test("An empty log that does not begin at zero is compared by offsets after an unclean election")
   func emptyAfterLoss() {
-    for (leaderStart, restarts) in [(Int64(50), true), (100, false)] {
+    for leaderStart in [Int64(50), 100] {
       var follower = FollowerHarness(end: 100, watermark: 100, start: 100)
       #expect(follower.follow(unclean: 4) == [.stopFetching, .askLeaderOffsets(LeaderEpoch(5), notBefore: nil)])
       let offsets = LeaderOffsets(leaderEpoch: LeaderEpoch(5), logStartOffset: Offset(leaderStart), logEndOffset: Offset(150))
-      let next: Machine.Effect = restarts ? .restart(at: Offset(50)) : .fetch(position(100, start: 100), notBefore: nil)
-      #expect(follower.does(.leaderOffsetsLearned(offsets)) == [next])
+      #expect(follower.does(.leaderOffsetsLearned(offsets)) == [.restart(at: Offset(leaderStart))])
+      #expect(follower.does(.restarted(at: Offset(leaderStart))) == [.fetch(position(leaderStart, start: leaderStart), notBefore: nil)])
     }
     var follower = FollowerHarness(end: 100, watermark: 100, start: 100)
     #expect(follower.follow() == [.fetch(position(100, start: 100), notBefore: nil)])

@@ -140,6 +140,10 @@ REGRESSIONS = [
     (9346235, "--nodes 3 --seconds 45 --roles separate --faults all --load mixed --conditions changes,tiered-storage"),
     # A broker opened its logs while its clock was behind, and took that time for the arrival of their records.
     (9347002, "--nodes 3 --seconds 36 --roles separate --faults all --load varied --conditions changes"),
+    # The checker went by the flush policy of the broker whose floating address had moved.
+    (9347943,
+     "--nodes 3 --seconds 75 --roles separate --faults all --load varied --conditions changes,floating-addresses,retention,tiered-storage"),
+    (9349219, "--nodes 3 --seconds 75 --roles separate --faults all --load varied --conditions changes,floating-addresses"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = [

@@ -89,6 +89,11 @@ final class ChangeCheck: Sendable {
     return resources.compactMap { image.configs(of: $0)[Keys.topic.flushPolicy.name] }.first != "os"
   }
 
+  private static func leadsWithoutSyncs(_ node: SimNode) -> Bool {
+    guard let applied = node.life?.broker?.appliedImage else { return false }
+    return Self.registration(in: applied)?.leader == node.id && !Self.syncs(node.id, by: applied)
+  }
+
   // MARK: - What clients do
 
   /// Returns what to call with the record's offset and log append time when it is acknowledged.
@@ -113,6 +118,8 @@ final class ChangeCheck: Sendable {
         var record: Record = sent
         record.offset = offset
         if appendTime != .none { (record.timestamp, record.backdating) = (appendTime, nil) }
+        // With floating addresses, another broker than `node` may have answered.
+        if state.brokers.contains(where: Self.leadsWithoutSyncs) { state.unsyncedAt = self.now }
         record.isSynced = sent.sentAt > state.unsyncedAt + .milliseconds(200) && image.map { Self.syncs(node.id, by: $0) } == true
         state.records.append(record)
       }
@@ -251,9 +258,7 @@ final class ChangeCheck: Sendable {
 
   private func noteFlushPolicy(_ image: MetadataImage, _ partition: PartitionImage, _ state: inout State) {
     let skipsSyncs: Bool = state.brokers.contains { node in
-      if node.id == partition.leader, !Self.syncs(node.id, by: image) { return true }
-      guard let applied = node.life?.broker?.appliedImage else { return false }
-      return Self.registration(in: applied)?.leader == node.id && !Self.syncs(node.id, by: applied)
+      (node.id == partition.leader && !Self.syncs(node.id, by: image)) || Self.leadsWithoutSyncs(node)
     }
     if skipsSyncs { state.unsyncedAt = self.now }
   }

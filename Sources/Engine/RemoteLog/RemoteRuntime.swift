@@ -9,6 +9,8 @@ public struct RemoteRuntime: Sendable {
 
   let environment: any Environment
   private let isEnabled: Bool
+  /// The time from which an upload ages. It corrects a wall clock that is behind.
+  let timestamp: @Sendable () -> Timestamp
   let mutant: TieringMutant?
   /// Of lanes that compress, and of lanes that decompress.
   let workerCount: Int
@@ -16,8 +18,8 @@ public struct RemoteRuntime: Sendable {
   /// Steps the machines. It takes partition locks, and does no bulk work.
   static var controlLane: WorkLane { .tiering(worker: 0) }
 
-  public init(_ environment: any Environment, isEnabled: Bool) {
-    self.environment = environment
+  public init(_ environment: any Environment, isEnabled: Bool, timestamp: @escaping @Sendable () -> Timestamp) {
+    (self.environment, self.timestamp) = (environment, timestamp)
     self.isEnabled = isEnabled
     self.mutant = environment.mutantName.flatMap { TieringMutant(rawValue: $0) }
     self.workerCount = min(max(2, environment.processorCount / 4), 8)

@@ -78,7 +78,7 @@ final class SegmentUpload: Sendable {
   private func send(_ blocks: [LocalBatches], of planned: RemoteSegment, _ before: Progress) {
     var progress: Progress = before
     var encoder: SegmentEncoder =
-      progress.encoder ?? SegmentEncoder(planned, level: self.level, time: self.services.runtime.environment.wallClock())
+      progress.encoder ?? SegmentEncoder(planned, level: self.level, time: self.services.runtime.timestamp())
     for block in blocks { progress.producers.record(block.bytes) }
     let (byteCount, now): (Int, Instant) = (blocks.reduce(0) { $0 + $1.bytes.readableBytes }, self.services.runtime.environment.now())
     progress.byteCount += byteCount

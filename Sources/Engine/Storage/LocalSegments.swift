@@ -142,7 +142,7 @@ struct LocalSegments: Sendable {
     report.removedByteCount += removed
     report.notices.append(
       .tailTruncated(path: self.all[index].log.path, keptByteCount: scan.validEnd, removedByteCount: removed, defect: defect))
-    try onDisk { () throws(DiskError) in try self.all[index].log.open().truncate(to: scan.validEnd) }
+    try onDisk { () throws(DiskError) in try self.all[index].truncate(self.all[index].log.open(), to: scan.validEnd) }
     self.all[index].byteCount = scan.validEnd
     return scan
   }
@@ -503,7 +503,7 @@ struct LocalSegments: Sendable {
     try self.withIndexes(of: index) { segment throws(StorageError) in try segment.offsetIndex.truncate { $0.position < position } }
     let file = try onDisk { () throws(DiskError) in try self.all[index].file() }
     try onDisk { () throws(DiskError) in
-      try file.truncate(to: position)
+      try self.all[index].truncate(file, to: position)
       // A power loss that undid the cut would bring back what was replaced since.
       try file.sync()
       try self.store.disk.syncDirectory(self.directory)

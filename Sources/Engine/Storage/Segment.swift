@@ -176,15 +176,21 @@ struct Segment: Sendable {
     if let failure { throw self.undoTornWrite(file, failure) }
     self.byteCount = end
     self.trustedFrom = min(self.trustedFrom, position)
-    self.lastTouched = now
+    self.lastTouched = max(self.lastTouched, now)
     // These records age by the file's time after a restart, and `now` corrects a system clock that is behind.
-    if config.retainsFromArrival || header.maxTimestamp.rawValue < 0 { file.setModificationTime(now.rawValue) }
+    if config.retainsFromArrival || header.maxTimestamp.rawValue < 0 { file.setModificationTime(self.lastTouched.rawValue) }
     if config.holdsUnsyncedFiles, self.unsyncedFile == nil { self.unsyncedFile = file }
+  }
+
+  /// Keeps the file's time, by which records can age. The system's clock may be behind.
+  func truncate(_ file: any DiskFile, to byteCount: Int64) throws(DiskError) {
+    try file.truncate(to: byteCount)
+    file.setModificationTime(self.lastTouched.rawValue)
   }
 
   /// Cuts what a failed write may have left off the file.
   private mutating func undoTornWrite(_ file: any DiskFile, _ failure: DiskError) -> SegmentWriteFailure {
-    do throws(DiskError) { try file.truncate(to: self.byteCount) } catch { return .torn(failure, undoing: error) }
+    do throws(DiskError) { try self.truncate(file, to: self.byteCount) } catch { return .torn(failure, undoing: error) }
     // The cut has to be synced with what comes next, also if that is in another segment.
     self.syncedByteCount = min(self.syncedByteCount, self.byteCount - 1)
     return .undone(failure)

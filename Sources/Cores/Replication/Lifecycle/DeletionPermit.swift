@@ -21,6 +21,8 @@ public struct DeletionPermit: Hashable, Sendable {
   private var peerClock: ReferenceClock = .unknown
   /// A new controller knows no other clock at first.
   private var isPeerClockAwaited: Bool = false
+  /// A heartbeat has returned the other nodes' clock, or shown that there is none.
+  public private(set) var hasComparedClock: Bool = false
 
   public init() {}
 
@@ -29,7 +31,9 @@ public struct DeletionPermit: Hashable, Sendable {
   mutating func note(_ answer: HeartbeatAnswer, sentAt: Instant, now: Instant) {
     (self.configOffset, self.askedAt) = (answer.configOffset, sentAt)
     self.isPeerClockAwaited = answer.peerClock.rawValue == 0
-    if !self.isPeerClockAwaited { self.peerClock = answer.peerClock.rawValue < 0 ? .unknown : ReferenceClock(answer.peerClock, at: now) }
+    if self.isPeerClockAwaited { return }
+    self.peerClock = answer.peerClock.rawValue < 0 ? .unknown : ReferenceClock(answer.peerClock, at: now)
+    self.hasComparedClock = true
   }
 
   /// Whether this broker has every config and partition that the controller had at that time.

@@ -14,6 +14,7 @@ public final class ServingLease: Sendable {
   private let permit: Mutex<DeletionPermit> = Mutex(DeletionPermit())
   /// That of `permit`, so that an append takes no lock.
   private let clock: Atomic<Int64> = Atomic(ReferenceClock.unknown.rawValue)
+  private let isClockCompared: Atomic<Bool> = Atomic(false)
 
   public init(_ initial: BrokerLease) {
     self.lease = Mutex(initial)
@@ -43,9 +44,13 @@ public final class ServingLease: Sendable {
     return clock.timestamp(wallClock: environment.wallClock(), now: now ?? environment.now())
   }
 
+  /// A heartbeat has returned the other nodes' clock, or shown that there is none.
+  var hasComparedClock: Bool { self.isClockCompared.load(ordering: .acquiring) }
+
   func update(_ permit: DeletionPermit) {
     self.permit.withLock { $0 = permit }
     self.clock.store(permit.clock.rawValue, ordering: .relaxed)
+    self.isClockCompared.store(permit.hasComparedClock, ordering: .releasing)
   }
 
   /// Changes the lease; returns what it is afterwards.

@@ -108,6 +108,9 @@ extension Partition {
     return log.leaderEpochs.epoch(at: Offset(log.logEndOffset.rawValue - 1)) ?? .unknown
   }
 
+  /// The time to give the log with a change.
+  var timestamp: Timestamp { self.surroundings.lease.timestamp(self.environment) }
+
   /// Who leads instead of this broker, as far as the partition itself has heard (KIP-951).
   var successor: LeaderHint? { self.state.withLock { $0.replica.successor } }
 

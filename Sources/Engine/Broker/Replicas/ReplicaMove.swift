@@ -82,7 +82,7 @@ struct ReplicaMove: Sendable {
         self.pause(for: Double(byteCount))
       } else if !self.hasRolled {
         try self.partition.withAttachedLog { state throws(StorageError) in
-          if state.log.state == .online { try state.log.roll(now: self.partition.environment.wallClock()) }
+          if state.log.state == .online { try state.log.roll(now: self.partition.timestamp) }
         }
         var next = self
         next.hasRolled = true

@@ -41,9 +41,9 @@ final class BrokerServer: Sendable {
     let coordinators = CoordinatorManager(node: node, cache: cache)
     let topicSettings = TopicSettings(node: node)
     self.tiering = TieredStorage(
-      node: node, cluster: ClusterBackup(node: node, cache: cache, lease: lease, groups: coordinators.groups, shares: coordinators.shares),
-      background: logs.background,
-      remover: logs.remover)
+      node: node, lease: lease,
+      cluster: ClusterBackup(node: node, cache: cache, lease: lease, groups: coordinators.groups, shares: coordinators.shares),
+      background: logs.background, remover: logs.remover)
     let factory = PartitionFactory(
       node: node, directories: logs.directories, directoryAssignments: directoryAssignments, strays: logs.strays,
       topicSettings: topicSettings, replicator: replicator, tiering: self.tiering, unsyncedTopics: logs.unsyncedTopics)

@@ -17,13 +17,15 @@ final class TieredStorage: Sendable {
   }
 
   private let node: NodeContext
+  private let lease: ServingLease
   private let cluster: ClusterBackup
   private let background: BackgroundWork
   private let remover: LogRemover
   private let state: Mutex<State> = Mutex(State())
 
-  init(node: NodeContext, cluster: ClusterBackup, background: BackgroundWork, remover: LogRemover) {
+  init(node: NodeContext, lease: ServingLease, cluster: ClusterBackup, background: BackgroundWork, remover: LogRemover) {
     (self.node, self.cluster, self.background, self.remover) = (node, cluster, background, remover)
+    self.lease = lease
   }
 
   var measures: TieringMeasures? {
@@ -74,9 +76,10 @@ final class TieredStorage: Sendable {
   private func logs(_ state: inout State) -> RemoteLogs {
     if let logs = state.logs { return logs }
     let (config, events): (TieringConfig?, any BrokerEvents) = (self.node.config.tiering, self.node.events)
+    let environment: any Environment = self.node.environment
     let logs: RemoteLogs = RemoteLogs(
-      runtime: RemoteRuntime(self.node.environment, isEnabled: config != nil), url: config?.url ?? "",
-      cacheByteCount: config?.cacheBytes ?? 1 << 20, taskInterval: self.taskInterval, cluster: self.cluster
+      runtime: RemoteRuntime(environment, isEnabled: config != nil) { [lease = self.lease] in lease.timestamp(environment) },
+      url: config?.url ?? "", cacheByteCount: config?.cacheBytes ?? 1 << 20, taskInterval: self.taskInterval, cluster: self.cluster
     ) { events.record(.tiering($0)) }
     self.limit(logs)
     state.logs = logs

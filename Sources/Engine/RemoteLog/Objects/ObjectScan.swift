@@ -56,7 +56,7 @@ struct ObjectScan: Sendable {
       (position, epoch) = (position + header.totalByteCount, header.partitionLeaderEpoch)
     }
     (segment.endOffset, segment.indexBytes, segment.uploadTime) = (
-      Offset(last.endOffset), Int32(start)..<Int32(end), self.runtime.environment.wallClock()
+      Offset(last.endOffset), Int32(start)..<Int32(end), self.runtime.timestamp()
     )
     for block in index.blocks {
       segment.byteCount += Int64(block.size)

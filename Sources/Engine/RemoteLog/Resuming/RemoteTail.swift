@@ -83,7 +83,7 @@ final class RemoteTail: Sendable {
   private func upload(_ markers: LocalBatches, _ id: UploadID) {
     let (partition, start): (RemotePartition, Offset) = (self.stream.partition, self.stream.manifest.endOffset)
     var encoder: SegmentEncoder = SegmentEncoder(
-      RemoteSegment(id: id, offsets: start..<markers.endOffset), level: nil, time: partition.services.runtime.environment.wallClock())
+      RemoteSegment(id: id, offsets: start..<markers.endOffset), level: nil, time: partition.services.runtime.timestamp())
     self.producers.withLock { $0.record(markers.bytes) }
     do throws(TieringFault) {
       let part: (name: String, bytes: ByteBuffer) = try encoder.encodePart([markers], isLast: true)

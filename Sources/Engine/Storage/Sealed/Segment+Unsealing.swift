@@ -27,6 +27,7 @@ extension Segment {
       if let failure { throw .disk(failure) }
     }
     try onDisk { () throws(DiskError) in
+      file.setModificationTime(self.lastTouched.rawValue)
       try file.sync()
       try store.disk.rename(temporary, to: new.log.path)
       // While both are there the sealed one counts, as if nothing had been cut yet.

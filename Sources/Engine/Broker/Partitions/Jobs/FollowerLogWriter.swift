@@ -106,7 +106,11 @@ struct FollowerLogWriter: Sendable {
   {
     // Nobody waits for it, and what room there is others need.
     if !state.replica.isInSync, self.partition.surroundings.directory.reserve.isShort { return .appendFailed(.kafkaStorageError) }
-    let now: Timestamp = self.partition.surroundings.lease.timestamp(self.environment)
+    // A clock that is behind would date them too early.
+    if !self.partition.surroundings.lease.hasComparedClock, Self.ageFromArrival(records, state.log.config) {
+      return .appendFailed(.brokerNotAvailable)
+    }
+    let now: Timestamp = self.partition.timestamp
     do throws(StorageError) {
       if try self.deferIfBlocking(records, of: answer, &state, &effects) { return nil }
       var start = state.log.logStartOffset
@@ -121,6 +125,10 @@ struct FollowerLogWriter: Sendable {
     } catch {
       return self.appendFailed(error, &state, &effects)
     }
+  }
+
+  private static func ageFromArrival(_ records: ByteBuffer, _ config: LogConfig) -> Bool {
+    config.retainsFromArrival || records.withUnsafeReadableBytes { BatchHeader(reading: $0)?.maxTimestamp.rawValue ?? 0 } < 0
   }
 
   /// Reports a failed append. Returns the input for the follower.
@@ -183,7 +191,7 @@ struct FollowerLogWriter: Sendable {
     self.partition.withDetachedLog { state -> Offset? in
       Self.isCurrent(append, state) && state.log.logStartOffset == state.log.logEndOffset ? offset : nil
     } work: { offset, log throws(StorageError) in
-      try log.truncateFully(to: offset, now: self.environment.wallClock())
+      try log.truncateFully(to: offset, now: self.partition.timestamp)
       // The replay must not be deferred again: until it has appended, the log ends before the follower's position.
       if try Self.noteCompaction(append.records, of: append.response, in: &log) {
         try self.partition.surroundings.directory.store.writeCheckpoints()
@@ -223,7 +231,7 @@ struct FollowerLogWriter: Sendable {
       followsLoss = state.replica.follower?.uncleanLeaderEpoch ?? .unknown > Partition.lastEpoch(state.log)
       return state.log.state == .online ? state.replica.takeCut() : nil
     } work: { cut, log throws(StorageError) in
-      let now = self.environment.wallClock()
+      let now = self.partition.timestamp
       switch cut {
       case .end(let offset) where followsLoss && offset < log.compactedEnd: try log.giveUpRecords(from: offset, now: now)
       case .end(let offset):

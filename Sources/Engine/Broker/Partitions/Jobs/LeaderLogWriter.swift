@@ -187,7 +187,7 @@ struct LeaderLogWriter: Sendable {
             throw .invalidBatch(reason: "it has no header")
           }
           let appended = try state.log.append(
-            header, batch: batch, leaderEpoch: state.replica.leader.epoch, origin: .coordinator, now: self.environment.wallClock())
+            header, batch: batch, leaderEpoch: state.replica.leader.epoch, origin: .coordinator, now: self.partition.timestamp)
           didRoll = didRoll || appended.didRoll
           if header.attributes.isTransactional { isTransactional = true }
         }

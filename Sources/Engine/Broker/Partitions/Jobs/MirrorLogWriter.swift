@@ -139,7 +139,7 @@ struct MirrorLogWriter: Sendable {
       TransactionMarker(
         producerID: $0.producerID, producerEpoch: $0.epoch, isCommit: false, coordinatorEpoch: max(0, $0.coordinatorEpoch),
         transactionVersion: 0
-      ).batch(timestamp: self.partition.environment.wallClock())
+      ).batch(timestamp: self.partition.timestamp)
     }
     let (_, effects): (_, Partition.Effects) = LeaderLogWriter(self.partition).write(markers) { state in
       state.replica.epoch == self.epoch && state.settings.isReadOnly ? nil : .notLeaderOrFollower

@@ -46,7 +46,7 @@ struct MirrorTruncation: Sendable {
     self.partition.withDetachedLog { state -> Offset? in
       state.mirror.election == nil || state.replica.ending != nil ? nil : self.offset(&state)
     } work: { offset, log throws(StorageError) in
-      let now: Timestamp = self.partition.environment.wallClock()
+      let now: Timestamp = self.partition.timestamp
       let mutant: MirrorMutant? = self.partition.environment.mutantName.flatMap { MirrorMutant(rawValue: $0) }
       if mutant.is(.truncatesCompactedCopy) { return try log.truncate(to: offset, now: now) }
       try log.giveUpRecords(from: offset, now: now)

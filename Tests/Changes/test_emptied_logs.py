@@ -147,3 +147,31 @@ def test_an_emptied_replica_does_not_keep_a_transaction_of_an_abandoned_history(
     cluster.stop(2)
     cluster.write(["next:value"])
     cluster.expect_records(["next:value"], "--read-committed")
+
+
+def test_a_log_that_is_cut_to_its_start_keeps_no_transaction_of_an_abandoned_history(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2])
+    transaction = requests.Transaction(cluster)
+    cluster.pause(2)
+    cluster.wait_for_heartbeats(1)
+    for record in NEW:
+        assert requests.produce(cluster.nodes[1], [record], acks=1) is None
+    cluster.kill(1)
+    cluster.resume(2)
+    cluster.wait_for_isr(2)
+    for _ in NEW:
+        transaction.write(["aborted:value"])
+    transaction.end(commit=False)
+    cluster.wait_for(lambda: any(requests.stored_records(cluster.nodes[2], END)), "the marker is written")
+    assert requests.delete_records(cluster.nodes[2], END - 2) is None
+    cluster.stop(2)
+    cluster.restart(1)
+    cluster.apus("cluster", "elect", "--unclean", "--topic", TOPIC)
+    cluster.wait_for_isr(1)
+
+    cluster.restart(2)
+    cluster.wait_for_isr(1, 2)
+    cluster.stop(1)
+    cluster.write(["next:value"])
+    cluster.expect_records([*OLD, *NEW, "next:value"], "--read-committed")

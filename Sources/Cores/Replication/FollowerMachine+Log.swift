@@ -225,7 +225,9 @@ extension FollowerMachine {
       return effects.append(.trace(.refusedTruncation(to: offset, highWatermark: self.log.highWatermark, cause)))
     }
     self.phase = .fetching
-    if offset < self.log.logStartOffset {
+    // The hidden records before the start may be of an abandoned history, and would rebuild its producer state.
+    let isAbandoned: Bool = offset > .zero && self.uncleanLeaderEpoch > self.lastEpoch
+    if offset < self.log.logStartOffset || (offset == self.log.logStartOffset && isAbandoned) {
       // The leader's log ends, or parted from this one, before the first record that is left here: nothing of it is the leader's. And all
       // that the leader has is missing here, from its start on.
       let start = min(offset, self.leaderLogStartOffset)

@@ -40,7 +40,7 @@ extension LeaderMachine {
     return self.countsOnlySynced || (!self.followers[index].isInSync && unsynced.contains(self.syncedEnd + -1))
   }
 
-  private mutating func askForSync(_ index: Int, into effects: inout [Effect]) {
+  mutating func askForSync(_ index: Int, into effects: inout [Effect]) {
     guard self.owesSync(index) else { return }
     self.followers[index].sentHighWatermark = .unknown
     self.wakeFollower(index, into: &effects)

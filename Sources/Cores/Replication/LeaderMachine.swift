@@ -218,7 +218,9 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
       self.log.flushedOffset = min(max(self.log.flushedOffset, offset), self.log.logEndOffset)
       self.advanceHighWatermark(now, lease, into: &effects)
     case .logStartAdvanced(let offset): self.advanceLogStart(to: offset, into: &effects)
-    case .compacted(let offset): self.compactedEnd = offset
+    case .compacted(let offset):
+      self.compactedEnd = offset
+      for index in self.followers.indices { self.askForSync(index, into: &effects) }
     case .firstUnstableOffsetChanged(let offset): self.firstUnstableOffset = offset
     case .followerFetched(let fetch): self.observe(fetch, now, lease, into: &effects)
     case .followerAnswered(let node):

@@ -171,8 +171,8 @@ struct PartitionReader: Sendable {
       // Beyond our end, and no epoch that tells where the logs part.
       if interest.fetchOffset > state.log.logEndOffset { return FetchRead(.offsetOutOfRange) }
       if interest.fetchOffset < state.log.localLogStartOffset { return FetchRead(.offsetMovedToTieredStorage) }
-      if fetch.syncedOffset != nil, state.log.compactedEnd > state.replica.leader.compactedEnd {
-        self.partition.handle(Partition.Machine.Input.compacted(upTo: state.log.compactedEnd), &state, &effects)
+      if fetch.syncedOffset != nil, state.log.notedCompactedEnd > state.replica.leader.compactedEnd {
+        self.partition.handle(Partition.Machine.Input.compacted(upTo: state.log.notedCompactedEnd), &state, &effects)
       }
       if isPosition { self.partition.handle(Partition.Machine.Input.followerFetched(fetch), &state, &effects) }
       let hasQuota = state.quotas.throttlesLeader || state.repairTargets.contains(replica.node)

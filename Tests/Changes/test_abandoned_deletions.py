@@ -68,11 +68,11 @@ def test_a_leader_without_the_store_keeps_the_objects_of_a_later_leader(cluster,
 
 
 @pytest.mark.parametrize(
-    ("configs", "policy", "winner"),
-    [(TIERED, "fsync", 1), (TIERED, "os", 2), pytest.param(BACKED_UP, "os", 2, marks=pytest.mark.long)],
+    ("configs", "policy"),
+    [(TIERED, "fsync"), (TIERED, "os"), pytest.param(BACKED_UP, "os", marks=pytest.mark.long)],
     ids=["tiered-fsync", "tiered-os", "backup-os"],
 )
-def test_the_leader_with_the_emptied_log_is_killed_while_it_waits_for_the_store(cluster, configs, policy, winner):
+def test_the_leader_with_the_emptied_log_is_killed_while_it_waits_for_the_store(cluster, configs, policy):
     uploaded = abandon_deletion(cluster, configs | {"flush.policy": policy}, 120)
 
     with outage(cluster):
@@ -80,10 +80,10 @@ def test_the_leader_with_the_emptied_log_is_killed_while_it_waits_for_the_store(
         cluster.wait_for_metadata()
         cluster.kill(1)
         cluster.restart(1)
-        # Under `os`, broker 1 may have lost records, so the controller waits for the other log.
+        # Under `os`, broker 1 may have lost records, so the controller waits for the other log. That one was given up.
         if policy == "os":
             cluster.restart(2)
-        assert cluster.wait_for_leader() == winner
+        assert cluster.wait_for_leader() == 1
 
     cluster.write(["later:value"])
     cluster.wait_for_backup()

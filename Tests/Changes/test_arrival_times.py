@@ -1,5 +1,6 @@
-"""Records that age from their arrival are not deleted early because one broker's clock was behind when it touched them."""
+"""Records that age from their arrival are not deleted early after a crash, or because one broker's clock was behind."""
 
+import os
 import time
 
 import pytest
@@ -65,12 +66,60 @@ def test_a_copy_before_the_first_heartbeat(brokers):
     expect_no_deletion(cluster)
 
 
-def test_an_upload(brokers, tmp_path):
-    store = {
-        "remote.log.storage.system.enable": "true", "remote.storage.url": f"file://{tmp_path}/store",
-        "remote.log.manager.task.interval.ms": 200,
+def store(directory):
+    return {
+        "remote.log.storage.system.enable": "true", "remote.storage.url": f"file://{directory}/store",
+        "remote.log.manager.task.interval.ms": 200, "remote.log.upload.interval.ms": 0,
     }
-    cluster = start(brokers, store, {"remote.storage.enable": "true", "segment.bytes": 4_096, "remote.log.copy.disable": "true"})
+
+
+def test_a_power_loss_takes_the_time_of_a_file(brokers):
+    cluster = start(brokers, {"log.wal.bytes": 16 << 20})
+    cluster.write(OLD, timestamp=LONG_AGO)
+    cluster.kill(1)
+    for segment in cluster.segments(1):
+        os.utime(segment, (0, 0))
+    cluster.restart(1)
+
+    elect_broker_1(cluster)
+    expect_no_deletion(cluster)
+
+
+def test_a_follower_learns_late_that_records_age_from_their_arrival(brokers):
+    cluster = start(brokers, configs={"retention.from.arrival": "false", "retention.ms": -1})
+    cluster.set_clock(cluster.nodes[2], 0)
+    cluster.delay_metadata(2)
+    cluster.alter("retention.from.arrival", "true")
+    cluster.alter("retention.ms", 2 * HOUR_MS)
+    cluster.write(OLD, timestamp=LONG_AGO)
+    cluster.deliver_metadata()
+    cluster.stop(2)
+    cluster.set_clock(cluster.nodes[2], 5)
+    cluster.restart(2)
+    cluster.wait_for_isr(1, 2, 3)
+
+    cluster.stop(1)
+    assert cluster.wait_for_leader() == 2
+    expect_no_deletion(cluster)
+
+
+def test_a_backup(brokers, tmp_path):
+    cluster = start(brokers, store(tmp_path), {"cleanup.policy": "compact", "segment.bytes": 4_096})
+    cluster.set_clock(cluster.nodes[1], 0)
+    cluster.write(OLD, timestamp=LONG_AGO)
+    cluster.write(["filler:" + "x" * 4_000], timestamp=LONG_AGO)
+    cluster.wait_for_backup()
+    cluster.set_clock(cluster.nodes[1], 5)
+    cluster.wait_for_heartbeats()
+
+    tiered = ["cleanup.policy=delete", "remote.storage.enable=true", "local.retention.bytes=1"]
+    cluster.apus("topic", "alter", TOPIC, *[f"--config={each}" for each in tiered])
+    cluster.wait_for(lambda: int(cluster.segments(1)[0].stem) >= len(OLD), "local retention")
+    expect_no_deletion(cluster)
+
+
+def test_an_upload(brokers, tmp_path):
+    cluster = start(brokers, store(tmp_path), {"remote.storage.enable": "true", "segment.bytes": 4_096, "remote.log.copy.disable": "true"})
     cluster.write(OLD, timestamp=LONG_AGO)
     cluster.write(["filler:" + "x" * 4_000], timestamp=LONG_AGO)
     cluster.set_clock(cluster.nodes[1], 0)

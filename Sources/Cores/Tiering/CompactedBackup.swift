@@ -67,9 +67,9 @@ struct CompactedBackup: Sendable {
     if !self.isIncremental {
       var empty: RemoteManifest = RemoteManifest()
       (empty.diverged, empty.restoredEnd) = (stored.diverged + self.diverged, stored.restoredEnd)
-      self.pass = (empty, stable, log.time)
+      self.pass = (empty, stable, log.uploadTime)
     } else if end < min(dueEnd, stable) || stored.startOffset < log.lineage.start {
-      self.pass = (stored, stable, log.time)
+      self.pass = (stored, stable, log.uploadTime)
     }
   }
 

@@ -40,7 +40,10 @@ public struct LocalLog: Hashable, Sendable {
   /// No record below the local segments is newer.
   public var remoteMaxTimestamp: Timestamp
   public var config: LogConfig
+  /// By which records age: the earlier of two clocks.
   public var time: Timestamp
+  /// The date of what is uploaded now. It corrects a clock that is behind.
+  public var uploadTime: Timestamp
   /// A file could not be read, so `lastStableOffset` is too low or the segments seem too new.
   public var fault: TieringFault?
   /// The records below were there when this process opened the log.
@@ -75,6 +78,7 @@ public struct LocalLog: Hashable, Sendable {
   ) {
     (self.role, self.lineage, self.highWatermark, self.lastStableOffset) = (role, lineage, highWatermark, lastStableOffset)
     (self.segments, self.remoteMaxTimestamp, self.config, self.time) = (segments, remoteMaxTimestamp, config, time)
+    self.uploadTime = time
   }
 
   /// The transactions below have their final outcome. A resuming replica may yet take the store's.

@@ -13,11 +13,17 @@ import Records
 /// Whatever moves or removes a batch forgets the cached boundaries.
 struct LocalSegments: Sendable {
   var config: LogConfig
+  /// The time of an append is later than the system's, which therefore must not date the file. Records can age by that date.
+  var isClockBehind: Bool = false
+  /// A crash may have left a wrong date on the files from this offset on.
+  private var undatedFrom: Offset?
   private(set) var all: [Segment] = []
   /// The offset that the next batch gets.
   private(set) var endOffset: Offset
   /// What was repaired in the log's directory since `takeNotices`.
   private(set) var notices: [StorageNotice] = []
+  private var recoveredAt: Timestamp = .none
+  private static var clockSlackMs: Int64 { 60_000 }
   private var boundaries: BoundaryCache = BoundaryCache()
   private let topicPartition: TopicPartition
   private let directory: String
@@ -214,7 +220,35 @@ struct LocalSegments: Sendable {
 
   /// Writes one or more batches to the active segment. `noteAppended` follows for each.
   mutating func write(_ header: BatchHeader, body: ByteBuffer, now: Timestamp) throws(SegmentWriteFailure) {
-    try self.all[self.activeIndex].write(header, body: body, config: self.config, recent: self.recentWrites, now: now)
+    try self.all[self.activeIndex].write(
+      header, body: body, config: self.config, recent: self.recentWrites, now: now, setsFileTime: self.isClockBehind)
+  }
+
+  /// No sync of records makes their file's time durable, so those that a recovery has found count as new.
+  mutating func noteRecovered(from offset: Offset, now: Timestamp) {
+    guard offset < self.endOffset else { return }
+    self.undatedFrom = offset
+    self.dateRecovered(from: offset, now: now)
+  }
+
+  /// Corrects times that a wrong clock has given, once it was compared with the other nodes'.
+  ///
+  /// - Parameter latest: the later of the two clocks.
+  mutating func correctTimes(now: Timestamp, latest: Timestamp) {
+    if let offset = self.undatedFrom.take(), now.rawValue - self.recoveredAt.rawValue > Self.clockSlackMs {
+      self.dateRecovered(from: offset, now: now)
+    }
+    for index in self.all.indices where self.all[index].lastTouched.rawValue - Self.clockSlackMs > latest.rawValue {
+      self.all[index].lastTouched = latest
+    }
+  }
+
+  private mutating func dateRecovered(from offset: Offset, now: Timestamp) {
+    self.recoveredAt = now
+    for index in self.index(for: offset)..<self.count where self.all[index].byteCount > 0 && self.all[index].lastTouched < now {
+      self.all[index].lastTouched = now
+      try? self.all[index].log.open().setModificationTime(now.rawValue)
+    }
   }
 
   /// Takes a written batch into the indexes and the end offset.

@@ -78,7 +78,10 @@ extension PartitionLog {
         wasClean = false
       }
     }
-    if !wasClean { try log.recover(rebuildingEpochs: epochs == nil, report: &report) }
+    if !wasClean {
+      try log.recover(rebuildingEpochs: epochs == nil, report: &report)
+      log.segments.noteRecovered(from: max(recoveryPoint, log.segments.baseOffset), now: now)
+    }
     report.wasClean = wasClean
     if mustBeComplete, max(log.logEndOffset, checkpointedStart) < recoveryPoint {
       throw .incomplete(path: directory, logEndOffset: log.logEndOffset, syncedOffset: recoveryPoint)

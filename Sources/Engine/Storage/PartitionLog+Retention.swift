@@ -230,6 +230,12 @@ extension PartitionLog {
     self.store.checkpoints.setLogStartOffset(offset, of: self.topicPartition)
   }
 
+  /// See `LocalSegments.correctTimes`.
+  public mutating func correctTimes(now: Timestamp, latest: Timestamp) { self.segments.correctTimes(now: now, latest: latest) }
+
+  /// Applies to the appends that follow: their time is later than the system's.
+  public mutating func noteClock(isBehind: Bool) { self.segments.isClockBehind = isBehind }
+
   /// Ends the log for good. Its files stay where they are until the ticket's `mark`.
   /// - Parameter id: makes the new name of the directory unique.
   public mutating func delete(id: KafkaUUID) throws(StorageError) -> DirectoryRemoval {

@@ -151,7 +151,7 @@ struct Segment: Sendable {
 
   /// Writes a batch at the end: `header` instead of the first 61 bytes of `body`, in one system call.
   mutating func write(
-    _ header: BatchHeader, body: ByteBuffer, config: LogConfig, recent: RecentWrites?, now: Timestamp
+    _ header: BatchHeader, body: ByteBuffer, config: LogConfig, recent: RecentWrites?, now: Timestamp, setsFileTime: Bool
   ) throws(SegmentWriteFailure) {
     let position = self.byteCount
     let end = position + Int64(body.readableBytes)
@@ -176,9 +176,8 @@ struct Segment: Sendable {
     if let failure { throw self.undoTornWrite(file, failure) }
     self.byteCount = end
     self.trustedFrom = min(self.trustedFrom, position)
-    self.lastTouched = max(self.lastTouched, now)
-    // These records age by the file's time after a restart, and `now` corrects a system clock that is behind.
-    if config.retainsFromArrival || header.maxTimestamp.rawValue < 0 { file.setModificationTime(self.lastTouched.rawValue) }
+    self.lastTouched = now
+    if setsFileTime { file.setModificationTime(now.rawValue) }
     if config.holdsUnsyncedFiles, self.unsyncedFile == nil { self.unsyncedFile = file }
   }
 

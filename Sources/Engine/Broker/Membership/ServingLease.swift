@@ -2,6 +2,7 @@ import Base
 import Environment
 import Model
 import Replication
+import Storage
 import Synchronization
 
 /// Until when this broker may act as a leader: one for all its partitions, read at each of their steps and renewed by the broker's
@@ -14,7 +15,7 @@ public final class ServingLease: Sendable {
   private let permit: Mutex<DeletionPermit> = Mutex(DeletionPermit())
   /// That of `permit`, so that an append takes no lock.
   private let clock: Atomic<Int64> = Atomic(ReferenceClock.unknown.rawValue)
-  private let isClockCompared: Atomic<Bool> = Atomic(false)
+  private let isClockAwaited: Atomic<Bool> = Atomic(false)
 
   public init(_ initial: BrokerLease) {
     self.lease = Mutex(initial)
@@ -44,13 +45,28 @@ public final class ServingLease: Sendable {
     return clock.timestamp(wallClock: environment.wallClock(), now: now ?? environment.now())
   }
 
-  /// A heartbeat has returned the other nodes' clock, or shown that there is none.
-  var hasComparedClock: Bool { self.isClockCompared.load(ordering: .acquiring) }
+  /// The same, for an append to `log`.
+  func timestamp(_ environment: any Environment, now: Instant? = nil, for log: inout PartitionLog) -> Timestamp {
+    let (clock, own): (ReferenceClock, Timestamp) = (ReferenceClock(rawValue: self.clock.load(ordering: .relaxed)), environment.wallClock())
+    let time: Timestamp = clock.timestamp(wallClock: own, now: now ?? environment.now())
+    log.noteClock(isBehind: time != own)
+    return time
+  }
 
-  func update(_ permit: DeletionPermit) {
+  /// As `deletionTime`, after the times of `log` are made to agree with it.
+  func deletionTime(_ environment: any Environment, for log: inout PartitionLog) -> Timestamp? {
+    guard let time = self.deletionTime(environment) else { return nil }
+    log.correctTimes(now: self.timestamp(environment), latest: Timestamp(time.earliest.rawValue + time.spread.wholeMilliseconds))
+    return time.earliest
+  }
+
+  /// A heartbeat has returned the other nodes' clock, or shown that there is none.
+  var hasComparedClock: Bool { !self.isClockAwaited.load(ordering: .acquiring) }
+
+  func update(_ permit: DeletionPermit, sendsHeartbeats: Bool) {
     self.permit.withLock { $0 = permit }
     self.clock.store(permit.clock.rawValue, ordering: .relaxed)
-    self.isClockCompared.store(permit.hasComparedClock, ordering: .releasing)
+    self.isClockAwaited.store(sendsHeartbeats && !permit.hasComparedClock, ordering: .releasing)
   }
 
   /// Changes the lease; returns what it is afterwards.

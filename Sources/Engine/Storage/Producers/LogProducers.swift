@@ -203,7 +203,7 @@ struct LogProducers: Sendable {
         if header.nextOffset <= start { continue }
         let isMarker = header.attributes.isControl && !self.store.makes(.forgetsMarkers)
         let end = isMarker ? TransactionEnd(header, batch: try segments[index].batch(header, at: place)) : nil
-        if let ended = table.record(ProducerBatch(header, end: end)) {
+        if let ended = table.record(ProducerBatch(header, end: end), at: segments[index].lastTouched) {
           ends.append(ReplayedEnd(transaction: ended, segment: index, firstOpenTransactionOffset: table.firstOpenTransactionOffset))
         }
       }

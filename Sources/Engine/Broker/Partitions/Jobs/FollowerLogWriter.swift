@@ -106,11 +106,10 @@ struct FollowerLogWriter: Sendable {
   {
     // Nobody waits for it, and what room there is others need.
     if !state.replica.isInSync, self.partition.surroundings.directory.reserve.isShort { return .appendFailed(.kafkaStorageError) }
-    // A clock that is behind would date them too early.
-    if !self.partition.surroundings.lease.hasComparedClock, Self.ageFromArrival(records, state.log.config) {
-      return .appendFailed(.brokerNotAvailable)
-    }
-    let now: Timestamp = self.partition.timestamp
+    // Records can age from their arrival, which a clock that is behind would date too early.
+    let lease: ServingLease = self.partition.surroundings.lease
+    guard lease.hasComparedClock else { return .appendFailed(.brokerNotAvailable) }
+    let now: Timestamp = lease.timestamp(self.environment, for: &state.log)
     do throws(StorageError) {
       if try self.deferIfBlocking(records, of: answer, &state, &effects) { return nil }
       var start = state.log.logStartOffset
@@ -125,10 +124,6 @@ struct FollowerLogWriter: Sendable {
     } catch {
       return self.appendFailed(error, &state, &effects)
     }
-  }
-
-  private static func ageFromArrival(_ records: ByteBuffer, _ config: LogConfig) -> Bool {
-    config.retainsFromArrival || records.withUnsafeReadableBytes { BatchHeader(reading: $0)?.maxTimestamp.rawValue ?? 0 } < 0
   }
 
   /// Reports a failed append. Returns the input for the follower.

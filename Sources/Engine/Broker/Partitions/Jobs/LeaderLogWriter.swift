@@ -119,7 +119,8 @@ struct LeaderLogWriter: Sendable {
   private func write(
     _ header: BatchHeader, _ bytes: ByteBuffer, _ state: inout Partition.State, admitsStrangers: Bool, now: Instant
   ) throws(StorageError) -> AppendResult {
-    let (epoch, time) = (state.replica.leader.epoch, self.partition.surroundings.lease.timestamp(self.environment, now: now))
+    let epoch: LeaderEpoch = state.replica.leader.epoch
+    let time: Timestamp = self.partition.surroundings.lease.timestamp(self.environment, now: now, for: &state.log)
     var mayFollowGap: Bool = false
     if state.settings.mayHaveMovedProducers, header.producerID != .none, !self.environment.makes(.forgetsMovedProducers) {
       switch try MovedProducers.judge(header, bytes, &state) {

@@ -109,7 +109,7 @@ struct MirrorLogWriter: Sendable {
       self.partition.handle(.appended(endOffset: state.log.logEndOffset), &state, &effects)
       PartitionFlusher(self.partition).noteAppend(didRoll: didRoll, &state)
     }
-    let time: Timestamp = self.partition.surroundings.lease.timestamp(environment)
+    let time: Timestamp = self.partition.surroundings.lease.timestamp(environment, for: &state.log)
     do { didRoll = try state.log.appendAsFollower(batches, now: time)?.didRoll == true } catch {
       if state.appendFailures.fail() || state.log.state != .online { effects.appendFailure = error }
       throw Self.fault("\(error)")

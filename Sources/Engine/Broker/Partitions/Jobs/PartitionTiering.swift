@@ -49,13 +49,14 @@ struct PartitionTiering: Sendable {
       }
       var (stableEnd, failure): (Offset, StorageError?) = (state.log.logStartOffset, nil)
       do throws(StorageError) { stableEnd = try state.lastStableOffset() } catch { failure = error }
-      let expiryTime: Timestamp? = self.partition.surroundings.lease.deletionTime(environment)?.earliest
+      let expiryTime: Timestamp? = self.partition.surroundings.lease.deletionTime(environment, for: &state.log)
       var config: LogConfig = state.log.config
       if expiryTime == nil { (config.retentionAge, config.retentionBytes) = (nil, nil) }
       var log: LocalLog = LocalLog(
         role: role, lineage: state.log.lineage, highWatermark: state.highWatermark, lastStableOffset: stableEnd,
         segments: state.log.segmentSummaries(failure: &failure), remoteMaxTimestamp: state.log.remoteMaxTimestamp,
         config: config, time: expiryTime ?? environment.wallClock())
+      log.uploadTime = self.partition.timestamp
       (log.inheritedEnd, log.isCopy) = (state.tiering.inheritedEnd, state.settings.isReadOnly)
       log.configOffset = self.partition.surroundings.lease.currentConfigOffset(environment)
       log.configConfirmedAt = self.partition.surroundings.lease.confirmedAt

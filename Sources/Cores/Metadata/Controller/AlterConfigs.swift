@@ -158,11 +158,13 @@ private func decideResources<Changes>(
       try validate(proposed, current, of: resource, state)
       try validateExists(resource, state.image)
       try state.checkKafkaAccepts(proposed, of: resource)
+      // A rejected change must raise no feature level.
+      var levels: [MetadataChange] = []
       if resource.kind == .topic {
-        try records.append(contentsOf: try state.tieringRecords(topic: resource.name, proposed: proposed, current: current))
-        try records.append(contentsOf: try TopicFeatures.records(for: proposed, on: state))
+        levels += try state.tieringRecords(topic: resource.name, proposed: proposed, current: current)
+        levels += try TopicFeatures.records(for: proposed, on: state)
       }
-      try records.append(contentsOf: try rackCheck.accept(proposed, of: resource))
+      try records.append(contentsOf: levels + (try rackCheck.accept(proposed, of: resource)))
       minChanges.note(resource, current, proposed)
       for pair in current.pairs where proposed[pair.name] == nil {
         try records.append(.config(resource, name: pair.name, value: nil))

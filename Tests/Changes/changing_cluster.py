@@ -282,6 +282,9 @@ class ChangingCluster(Zones):
     def lose_power(self, number):
         """Kills the broker, and cuts each of the partition's segments to the size of its last sync."""
         self.kill(number)
+        self.drop_unsynced(number)
+
+    def drop_unsynced(self, number):
         for segment, size in self.unsynced_segments(number).items():
             os.truncate(segment, size)
 

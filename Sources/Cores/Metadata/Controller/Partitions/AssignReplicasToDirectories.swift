@@ -80,10 +80,14 @@ public struct AssignReplicasToDirectories: ControllerRequest {
     let former = plan.partition.directory(of: self.nodeID)
     let isReplaced = former != assignment.directory && former != assignment.movedFrom && !planner.hasOnline(former, self.nodeID)
     let isVouchedFor = plan.partition.hasLeader && plan.partition.inSyncReplicas.contains(self.nodeID)
-    if isReplaced, !isVouchedFor, plan.partition.assignedReplicas != [self.nodeID] {
+    let isPutBack: Bool = former == .lostDirectory && assignment.movedFrom == former
+    if plan.partition.assignedReplicas == [self.nodeID] {
+      // It leads with whatever it has. A former replica that is added again has to know that records may have been given up.
+      if former == .lostDirectory, !isOffline, !isVouchedFor { plan.leaderRecoveryState = .recovering }
+    } else if isReplaced, !isVouchedFor {
       (plan.emptiedReplica, plan.isRefill) = (self.nodeID, assignment.isRefill)
       plan.inSyncReplicas.removeAll { $0 == self.nodeID }
-    } else if former == .lostDirectory, assignment.movedFrom == former, !isVouchedFor, plan.partition.assignedReplicas != [self.nodeID] {
+    } else if isPutBack, !isVouchedFor {
       // A missing log was put back. It may be an old copy.
       plan.uncleanReplica = self.nodeID
       plan.inSyncReplicas.removeAll { $0 == self.nodeID }

@@ -103,6 +103,17 @@ def test_a_follower_learns_late_that_records_age_from_their_arrival(brokers):
     expect_no_deletion(cluster)
 
 
+def test_clocks_that_are_behind_for_a_moment_date_nothing(brokers):
+    cluster = brokers(1)
+    cluster.set_all_clocks(5)
+    cluster.create_topic([1], CONFIGS, records=[])
+    cluster.write(OLD, timestamp=LONG_AGO)
+    cluster.set_all_clocks(0)
+    cluster.wait_for_heartbeats()
+    cluster.set_all_clocks(5)
+    expect_no_deletion(cluster)
+
+
 def test_a_backup(brokers, tmp_path):
     cluster = start(brokers, store(tmp_path), {"cleanup.policy": "compact", "segment.bytes": 4_096})
     cluster.set_clock(cluster.nodes[1], 0)

@@ -16,14 +16,14 @@ struct LocalSegments: Sendable {
   /// The time of an append is later than the system's, which therefore must not date the file. Records can age by that date.
   var isClockBehind: Bool = false
   /// A crash may have left a wrong date on the files from this offset on.
-  private var undatedFrom: Offset?
+  private var recoveredFrom: Offset?
   private(set) var all: [Segment] = []
   /// The offset that the next batch gets.
   private(set) var endOffset: Offset
   /// What was repaired in the log's directory since `takeNotices`.
   private(set) var notices: [StorageNotice] = []
-  private var recoveredAt: Timestamp = .none
-  private static var clockSlackMs: Int64 { 60_000 }
+  /// The latest time that every file system can store. Earlier releases and Kafka keep such a segment too.
+  private static var undatedFileTime: Int64 { Int64(Int32.max) * 1_000 }
   private var boundaries: BoundaryCache = BoundaryCache()
   private let topicPartition: TopicPartition
   private let directory: String
@@ -98,8 +98,10 @@ struct LocalSegments: Sendable {
         baseOffset: base, directory: self.directory, files: self.store.files, isNew: false, isSealed: files.sealed.contains(base), now: now)
       let status = try onDisk { () throws(DiskError) in try self.store.disk.status(of: segment.log.path) }
       if !self.store.covers(status) { hasExternalSegment = true }
-      // Also a time in the future, because this clock may be the one that is wrong.
-      if let modified = status.modificationTime {
+      if status.modificationTime == Self.undatedFileTime {
+        self.recoveredFrom = self.recoveredFrom ?? base
+      } else if let modified = status.modificationTime {
+        // Also a time in the future, because this clock may be the one that is wrong.
         segment.lastTouched = Timestamp(max(modified, 0))
         segment.createdAt = min(segment.lastTouched, now)
       }
@@ -227,27 +229,24 @@ struct LocalSegments: Sendable {
   /// No sync of records makes their file's time durable, so those that a recovery has found count as new.
   mutating func noteRecovered(from offset: Offset, now: Timestamp) {
     guard offset < self.endOffset else { return }
-    self.undatedFrom = offset
-    self.dateRecovered(from: offset, now: now)
+    self.recoveredFrom = min(self.recoveredFrom ?? offset, offset)
+    self.dateRecovered(now: now, fileTime: nil)
   }
 
-  /// Corrects times that a wrong clock has given, once it was compared with the other nodes'.
+  /// Dates the recovered segments for good, or marks their files as undated until this is called with a time.
   ///
-  /// - Parameter latest: the later of the two clocks.
-  mutating func correctTimes(now: Timestamp, latest: Timestamp) {
-    if let offset = self.undatedFrom.take(), now.rawValue - self.recoveredAt.rawValue > Self.clockSlackMs {
-      self.dateRecovered(from: offset, now: now)
-    }
-    for index in self.all.indices where self.all[index].lastTouched.rawValue - Self.clockSlackMs > latest.rawValue {
-      self.all[index].lastTouched = latest
-    }
+  /// - Parameter now: nil while the clock was not compared with the other nodes'.
+  mutating func settleRecoveredTimes(now: Timestamp?) {
+    guard self.recoveredFrom != nil else { return }
+    self.dateRecovered(now: now ?? .none, fileTime: now == nil ? Self.undatedFileTime : nil)
+    if now != nil { self.recoveredFrom = nil }
   }
 
-  private mutating func dateRecovered(from offset: Offset, now: Timestamp) {
-    self.recoveredAt = now
-    for index in self.index(for: offset)..<self.count where self.all[index].byteCount > 0 && self.all[index].lastTouched < now {
-      self.all[index].lastTouched = now
-      try? self.all[index].log.open().setModificationTime(now.rawValue)
+  private mutating func dateRecovered(now: Timestamp, fileTime: Int64?) {
+    guard let offset = self.recoveredFrom else { return }
+    for index in self.index(for: max(offset, self.baseOffset))..<self.count where self.all[index].byteCount > 0 {
+      self.all[index].lastTouched = max(self.all[index].lastTouched, now)
+      try? self.all[index].log.open().setModificationTime(fileTime ?? self.all[index].lastTouched.rawValue)
     }
   }
 

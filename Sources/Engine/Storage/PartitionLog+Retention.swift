@@ -230,8 +230,8 @@ extension PartitionLog {
     self.store.checkpoints.setLogStartOffset(offset, of: self.topicPartition)
   }
 
-  /// See `LocalSegments.correctTimes`.
-  public mutating func correctTimes(now: Timestamp, latest: Timestamp) { self.segments.correctTimes(now: now, latest: latest) }
+  /// See `LocalSegments.settleRecoveredTimes`.
+  public mutating func settleRecoveredTimes(now: Timestamp?) { self.segments.settleRecoveredTimes(now: now) }
 
   /// Applies to the appends that follow: their time is later than the system's.
   public mutating func noteClock(isBehind: Bool) { self.segments.isClockBehind = isBehind }

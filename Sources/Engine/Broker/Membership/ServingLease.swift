@@ -53,10 +53,10 @@ public final class ServingLease: Sendable {
     return time
   }
 
-  /// As `deletionTime`, after the times of `log` are made to agree with it.
+  /// As `deletionTime`, after the segments that `log` has recovered are dated.
   func deletionTime(_ environment: any Environment, for log: inout PartitionLog) -> Timestamp? {
     guard let time = self.deletionTime(environment) else { return nil }
-    log.correctTimes(now: self.timestamp(environment), latest: Timestamp(time.earliest.rawValue + time.spread.wholeMilliseconds))
+    log.settleRecoveredTimes(now: self.timestamp(environment))
     return time.earliest
   }
 

@@ -187,8 +187,8 @@ struct LeaderLogWriter: Sendable {
           guard let header = batch.withUnsafeReadableBytes({ BatchHeader(reading: $0) }) else {
             throw .invalidBatch(reason: "it has no header")
           }
-          let appended = try state.log.append(
-            header, batch: batch, leaderEpoch: state.replica.leader.epoch, origin: .coordinator, now: self.partition.timestamp)
+          let now: Timestamp = self.partition.surroundings.lease.timestamp(self.environment, for: &state.log)
+          let appended = try state.log.append(header, batch: batch, leaderEpoch: state.replica.leader.epoch, origin: .coordinator, now: now)
           didRoll = didRoll || appended.didRoll
           if header.attributes.isTransactional { isTransactional = true }
         }

@@ -164,7 +164,7 @@ struct PartitionTiering: Sendable {
 
   /// - Parameter inputs: gets what the follower machine must be told.
   private func apply(_ change: LogResumption, to log: inout PartitionLog, _ inputs: inout [Partition.Follower.Input]) throws(StorageError) {
-    let now: Timestamp = self.partition.timestamp
+    let now: Timestamp = self.partition.surroundings.lease.timestamp(self.partition.environment, for: &log)
     func cut(at offset: Offset) throws(StorageError) {
       guard offset < log.logEndOffset else { return }
       if offset > log.logStartOffset { try log.truncate(to: offset, now: now) } else { try log.truncateFully(to: offset, now: now) }

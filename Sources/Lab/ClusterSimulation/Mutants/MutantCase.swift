@@ -74,7 +74,7 @@
       MutantCase("ignoresDivergence", 24..<34, faults: Self.most),
       MutantCase("keepsDivergingTail", 24..<34, faults: Self.most, quick: true),
       MutantCase(
-        "truncatesCorruptSegment", 77169..<77569, seconds: 45, faults: Self.rare, load: .varied,
+        "truncatesCorruptSegment", 77610..<78010, seconds: 45, faults: Self.rare, load: .varied,
         conditions: Conditions([.logDirectories, .racks]), separateRoles: true),
       MutantCase("leavesDirectoriesUnsynced", 20..<24, faults: Self.most, quick: true),
       MutantCase("forgetsProducers", 15..<20, faults: [.kill, .power], quick: true),
@@ -213,7 +213,7 @@
         "countsMarkersEarly", 309..<349, nodes: 1, seconds: 60, faults: [.powerAtWrite, .power, .slowDisk], load: .transactions),
       MutantCase("forgetsMarkers", 1..<20, load: .transactions),
       // Groups'.
-      MutantCase("countsOpenOffsets", 24..<30, load: .transactions),
+      MutantCase("countsOpenOffsets", 36..<66, load: .transactions),
       MutantCase("losesOpenOffsets", 20..<24, load: .transactions),
       MutantCase("mixesAssignments", 20..<24, load: .groups),
       MutantCase("forgetsGenerations", 20..<24, load: .groups),

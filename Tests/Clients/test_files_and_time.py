@@ -90,19 +90,16 @@ def test_group_commit_does_not_rely_on_syncfs_on_overlayfs(start, tmp_path):
 @pytest.mark.parametrize("event", ["restart", "crash", "sealing", "compaction", "move"])
 def test_records_without_timestamps_expire_by_file_time(start, tmp_path, event):
     disks = [tmp_path / "one", tmp_path / "two"]
-    intervals = dict.fromkeys(["log.retention.check.interval.ms", "log.cleaner.backoff.ms", "log.flush.offset.checkpoint.interval.ms"], 50)
-    broker = start({"log.dirs": f"{disks[0]},{disks[1]}", **intervals})
+    broker = start({"log.dirs": f"{disks[0]},{disks[1]}", "log.retention.check.interval.ms": 50, "log.cleaner.backoff.ms": 50})
     create(broker, "t", config={"segment.bytes": "30000", "segment.compression": "none"})
     records = batch([(b"key", b"x" * 10_000)] * 2)
     for _ in range(2):
         assert produce(broker, "t", records) == 0
+    assert broker.stop() == 0
     if event == "crash":
-        # A segment that the recovery has to read counts as new.
-        wait_until("the old segment is checkpointed", lambda: any(
-            re.search(r"(?m)^t 0 [24]$", file.read_text()) for file in tmp_path.glob("*/recovery-point-offset-checkpoint")))
+        # Only after that checkpoint, because a segment that the recovery has to read counts as new.
+        broker.start()
         broker.kill()
-    else:
-        assert broker.stop() == 0
     [segment] = tmp_path.glob(f"*/t-0/{0:020}.log")
     os.utime(segment, (time.time() - 2 * DAY,) * 2)
 

@@ -36,6 +36,9 @@ def test_a_key_keeps_a_value_when_its_synced_one_was_compacted_away(brokers):
     cluster.wait_for(lambda: stored_values(cluster, 1, b"key") == [b"os"], "the leader compacts")
     # The copies close no segment, which would sync it.
     cluster.alter("segment.bytes", 1 << 20)
+    # Their first sync is over before the new value arrives.
+    cluster.configure("follower.replication.throttled.rate=30000")
+    cluster.alter("follower.replication.throttled.replicas", "0:3,0:4")
     cluster.reassign(3, 4)
     cluster.wait_for_isr(3, 4)
 

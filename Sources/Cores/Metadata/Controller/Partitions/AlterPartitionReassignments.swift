@@ -246,7 +246,8 @@ extension PartitionPlan {
         self.dropTargets(gone)
       }
     }
-    if self.removingReplicas.contains(where: { gone.contains($0) }) {
+    // A move with targets can still be taken back, and would then have one replica fewer.
+    if self.addingReplicas.isEmpty, self.removingReplicas.contains(where: { gone.contains($0) }) {
       self.assignedReplicas.removeAll { gone.contains($0) && self.removingReplicas.contains($0) }
       self.removingReplicas.removeAll { gone.contains($0) }
     }

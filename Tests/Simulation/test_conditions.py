@@ -144,6 +144,10 @@ REGRESSIONS = [
     (9347943,
      "--nodes 3 --seconds 75 --roles separate --faults all --load varied --conditions changes,floating-addresses,retention,tiered-storage"),
     (9349219, "--nodes 3 --seconds 75 --roles separate --faults all --load varied --conditions changes,floating-addresses"),
+    # A move lost its unregistered source, and was then taken back with one replica fewer.
+    (9350586, "--nodes 3 --seconds 75 --roles separate --faults all --load mixed --conditions changes,racks,retention"),
+    # A new controller whose clock was ahead deleted by it, because all other brokers were fenced.
+    (9350638, "--nodes 3 --seconds 75 --faults all --load varied --conditions log-dirs,security,share-groups,tokens"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = [
@@ -151,10 +155,6 @@ UNFIXED = [
     # never existed, so it waits for `apus storage give-up` after the volume is back.
     (9330465, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,share-groups"),
     (9344221, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,retention,share-groups"),
-    # A broker is unregistered during a move whose target is down. Its partitions seem to stay at two replicas; the cause is not known.
-    (9350586, "--nodes 3 --seconds 75 --roles separate --faults all --load mixed --conditions changes,racks,retention"),
-    # A token that a clock three hours ahead had issued is gone after further clock jumps. The cause is not known.
-    (9350638, "--nodes 3 --seconds 75 --faults all --load varied --conditions log-dirs,security,share-groups,tokens"),
 ]
 
 

@@ -13,17 +13,15 @@ import Records
 /// Whatever moves or removes a batch forgets the cached boundaries.
 struct LocalSegments: Sendable {
   var config: LogConfig
-  /// The time of an append is later than the system's, which therefore must not date the file. Records can age by that date.
-  var isClockBehind: Bool = false
-  /// A crash may have left a wrong date on the files from this offset on.
-  private var recoveredFrom: Offset?
+  /// How appends date their file. Records can age by that date.
+  var dating: FileDating = .system
+  /// Nil unless a segment may be undated. None of those is older than this, by the times that a recovery found on their files.
+  private var undatedSince: Timestamp?
   private(set) var all: [Segment] = []
   /// The offset that the next batch gets.
   private(set) var endOffset: Offset
   /// What was repaired in the log's directory since `takeNotices`.
   private(set) var notices: [StorageNotice] = []
-  /// The latest time that every file system can store. Earlier releases and Kafka keep such a segment too.
-  private static var undatedFileTime: Int64 { Int64(Int32.max) * 1_000 }
   private var boundaries: BoundaryCache = BoundaryCache()
   private let topicPartition: TopicPartition
   private let directory: String
@@ -98,12 +96,11 @@ struct LocalSegments: Sendable {
         baseOffset: base, directory: self.directory, files: self.store.files, isNew: false, isSealed: files.sealed.contains(base), now: now)
       let status = try onDisk { () throws(DiskError) in try self.store.disk.status(of: segment.log.path) }
       if !self.store.covers(status) { hasExternalSegment = true }
-      if status.modificationTime == Self.undatedFileTime {
-        self.recoveredFrom = self.recoveredFrom ?? base
-      } else if let modified = status.modificationTime {
+      if let modified = status.modificationTime {
         // Also a time in the future, because this clock may be the one that is wrong.
         segment.lastTouched = Timestamp(max(modified, 0))
         segment.createdAt = min(segment.lastTouched, now)
+        if segment.isUndated { self.undatedSince = Timestamp(0) }
       }
       if let sealed = segment.sealed {
         segment.byteCount = try sealed.byteCount()
@@ -222,32 +219,26 @@ struct LocalSegments: Sendable {
 
   /// Writes one or more batches to the active segment. `noteAppended` follows for each.
   mutating func write(_ header: BatchHeader, body: ByteBuffer, now: Timestamp) throws(SegmentWriteFailure) {
+    if self.dating == .later, self.undatedSince == nil { self.undatedSince = now }
     try self.all[self.activeIndex].write(
-      header, body: body, config: self.config, recent: self.recentWrites, now: now, setsFileTime: self.isClockBehind)
+      header, body: body, config: self.config, recent: self.recentWrites, now: self.dating == .later ? Segment.undated : now,
+      setsFileTime: self.dating != .system)
   }
 
   /// No sync of records makes their file's time durable, so those that a recovery has found count as new.
   mutating func noteRecovered(from offset: Offset, now: Timestamp) {
     guard offset < self.endOffset else { return }
-    self.recoveredFrom = min(self.recoveredFrom ?? offset, offset)
-    self.dateRecovered(now: now, fileTime: nil)
-  }
-
-  /// Dates the recovered segments for good, or marks their files as undated until this is called with a time.
-  ///
-  /// - Parameter now: nil while the clock was not compared with the other nodes'.
-  mutating func settleRecoveredTimes(now: Timestamp?) {
-    guard self.recoveredFrom != nil else { return }
-    self.dateRecovered(now: now ?? .none, fileTime: now == nil ? Self.undatedFileTime : nil)
-    if now != nil { self.recoveredFrom = nil }
-  }
-
-  private mutating func dateRecovered(now: Timestamp, fileTime: Int64?) {
-    guard let offset = self.recoveredFrom else { return }
-    for index in self.index(for: max(offset, self.baseOffset))..<self.count where self.all[index].byteCount > 0 {
-      self.all[index].lastTouched = max(self.all[index].lastTouched, now)
-      try? self.all[index].log.open().setModificationTime(fileTime ?? self.all[index].lastTouched.rawValue)
+    for index in self.index(for: offset)..<self.count where self.all[index].byteCount > 0 && !self.all[index].isUndated {
+      self.undatedSince = max(self.undatedSince ?? now, self.all[index].lastTouched)
+      self.all[index].createdAt = now
+      self.all[index].setDate(Segment.undated)
     }
+  }
+
+  /// - Parameter now: by a clock that was compared with the other nodes'.
+  mutating func dateUndatedSegments(now: Timestamp) {
+    guard let since = self.undatedSince.take() else { return }
+    for index in self.all.indices where self.all[index].isUndated { self.all[index].setDate(max(since, now)) }
   }
 
   /// Takes a written batch into the indexes and the end offset.

@@ -494,6 +494,26 @@ struct ChangeSafetyTests {
     #expect(clocks.reference(for: NodeID(1), in: cluster.harness.image, now: .origin + .seconds(60)) == Timestamp(61_000))
   }
 
+  @Test func aNewControllerWaitsAMinuteForTheClockOfAFencedBroker() throws {
+    var cluster = try Cluster()
+    try cluster.fence(2, 3, 4, 5)
+    var clocks = PeerClocks()
+    for second in [0, 30, 59, 60, 121] {
+      let now = Instant.origin + .seconds(second)
+      clocks.note(Timestamp(9_000_000), of: NodeID(1), now: now)
+      #expect(clocks.reference(for: NodeID(1), in: cluster.harness.image, now: now) == (second == 60 ? .none : Timestamp(0)))
+    }
+  }
+
+  @Test func aMoveThatIsTakenBackKeepsAnUnregisteredSource() throws {
+    var cluster = try Cluster()
+    #expect(try cluster.reassign([1, 2, 4]) == nil)
+    try cluster.fence(3)
+    try cluster.harness.run(UnregisterBroker(nodeID: NodeID(3)))
+    #expect(try cluster.reassign(nil) == nil)
+    #expect(cluster.partition.assignedReplicas == nodes(1, 2, 3))
+  }
+
   @Test func noBrokerIsToldTheOneWrongClock() throws {
     let image = try Cluster().harness.image
     var clocks = PeerClocks()

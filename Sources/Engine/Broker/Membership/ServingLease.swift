@@ -47,16 +47,17 @@ public final class ServingLease: Sendable {
 
   /// The same, for an append to `log`.
   func timestamp(_ environment: any Environment, now: Instant? = nil, for log: inout PartitionLog) -> Timestamp {
+    let isCompared: Bool = self.hasComparedClock
     let (clock, own): (ReferenceClock, Timestamp) = (ReferenceClock(rawValue: self.clock.load(ordering: .relaxed)), environment.wallClock())
     let time: Timestamp = clock.timestamp(wallClock: own, now: now ?? environment.now())
-    log.noteClock(isBehind: time != own)
+    log.setDating(!isCompared ? .later : time == own ? .system : .corrected)
     return time
   }
 
-  /// As `deletionTime`, after the segments that `log` has recovered are dated.
+  /// As `deletionTime`, after the undated segments of `log` are dated.
   func deletionTime(_ environment: any Environment, for log: inout PartitionLog) -> Timestamp? {
     guard let time = self.deletionTime(environment) else { return nil }
-    log.settleRecoveredTimes(now: self.timestamp(environment))
+    log.dateUndatedSegments(now: self.timestamp(environment))
     return time.earliest
   }
 
@@ -64,8 +65,8 @@ public final class ServingLease: Sendable {
   var hasComparedClock: Bool { !self.isClockAwaited.load(ordering: .acquiring) }
 
   func update(_ permit: DeletionPermit, sendsHeartbeats: Bool) {
-    self.permit.withLock { $0 = permit }
     self.clock.store(permit.clock.rawValue, ordering: .relaxed)
+    self.permit.withLock { $0 = permit }
     self.isClockAwaited.store(sendsHeartbeats && !permit.hasComparedClock, ordering: .releasing)
   }
 

@@ -95,7 +95,7 @@ final class PartitionFactory: Sendable {
       throw error
     }
     let lease: ServingLease = self.replicator.lease
-    log.settleRecoveredTimes(now: lease.hasComparedClock ? lease.timestamp(self.node.environment) : nil)
+    if lease.hasComparedClock { log.dateUndatedSegments(now: lease.timestamp(self.node.environment)) }
     if report.isWorthTelling { self.node.events.record(.logRecovered(report)) }
     let highWatermark = directory.store.checkpointedHighWatermark(of: partition)
     return self.partition(of: log, in: directory, topicID, image, settings, highWatermark: highWatermark)

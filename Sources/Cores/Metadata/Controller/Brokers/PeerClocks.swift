@@ -12,18 +12,23 @@ public struct PeerClocks: Sendable {
 
   /// A clock may have been corrected since an older reading.
   private static let ageMax: Duration = .seconds(10)
+  /// How long a controller that has no other clock waits for a fenced broker's. Those that restart with it are fenced at first.
+  private static let patience: Duration = .seconds(60)
   private var readings: [NodeID: Reading] = [:]
+  /// The first and the last of the readings that have followed each other without a gap.
+  private var period: ClosedRange<Instant>?
 
   public init() {}
 
   /// Notes the clock of a registered broker or of the controller.
   public mutating func note(_ time: Timestamp, of node: NodeID, now: Instant) {
+    self.period = (self.period.flatMap { now - $0.upperBound <= Self.patience ? min($0.lowerBound, now) : nil } ?? now)...now
     // The same in any order.
     if self.readings[node] == nil { self.readings = self.readings.filter { now - $0.value.at <= Self.ageMax } }
     self.readings[node] = Reading(time: Timestamp(min(time.rawValue, .max / 2)), at: now)
   }
 
-  /// 0 while an unfenced broker has yet to report the first such clock, and `none` if no other node has or will.
+  /// 0 while a broker has yet to report the first such clock, and `none` if no other node has or will.
   public func reference(for node: NodeID, in image: MetadataImage, now: Instant) -> Timestamp {
     // The same in any order.
     let times: [(node: NodeID, time: Int64)] = self.readings.compactMap { other, reading in
@@ -41,6 +46,8 @@ public struct PeerClocks: Sendable {
       guard broker.nodeID != node, let reading = self.readings[broker.nodeID], reading.time.rawValue > 0 else { return nil }
       return reading.time.rawValue + (now - reading.at).wholeMilliseconds
     }
-    return earlier.max().map { Timestamp($0) } ?? .none
+    if let time = earlier.max() { return Timestamp(time) }
+    let isPatient: Bool = now - (self.period?.lowerBound ?? now) < Self.patience
+    return isPatient && image.brokers.contains { $0.nodeID != node && self.readings[$0.nodeID] == nil } ? Timestamp(0) : .none
   }
 }

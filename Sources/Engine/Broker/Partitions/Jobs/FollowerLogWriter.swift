@@ -106,10 +106,7 @@ struct FollowerLogWriter: Sendable {
   {
     // Nobody waits for it, and what room there is others need.
     if !state.replica.isInSync, self.partition.surroundings.directory.reserve.isShort { return .appendFailed(.kafkaStorageError) }
-    // Records can age from their arrival, which a clock that is behind would date too early.
-    let lease: ServingLease = self.partition.surroundings.lease
-    guard lease.hasComparedClock else { return .appendFailed(.brokerNotAvailable) }
-    let now: Timestamp = lease.timestamp(self.environment, for: &state.log)
+    let now: Timestamp = self.partition.surroundings.lease.timestamp(self.environment, for: &state.log)
     do throws(StorageError) {
       if try self.deferIfBlocking(records, of: answer, &state, &effects) { return nil }
       var start = state.log.logStartOffset

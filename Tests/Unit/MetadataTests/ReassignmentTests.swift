@@ -237,15 +237,16 @@ import Testing
     #expect(partition.assignedReplicas == nodes(2, 1) && partition.leader == NodeID(2) && !partition.isReassigning)
   }
 
-  @Test func whoWasToGoAndIsGoneIsNotKept() throws {
+  @Test func anUnregisteredSourceGoesWhenTheMoveCompletes() throws {
     var harness = try self.cluster()
     let id = try harness.createTopic("t", [1, 2])
     #expect(try self.move(&harness, nodes(1, 3)) == .none)
     try harness.fence(2)
     try harness.run(UnregisterBroker(nodeID: NodeID(2)))
     let partition = try #require(harness.image.partition(id))
-    #expect(partition.assignedReplicas == nodes(1, 3) && partition.addingReplicas == nodes(3) && partition.removingReplicas == [])
+    #expect(partition.assignedReplicas == nodes(1, 3, 2) && partition.addingReplicas == nodes(3) && partition.removingReplicas == nodes(2))
     #expect(try harness.alter(id, [1, 3]) == .none)
+    #expect(harness.image.partition(id)?.assignedReplicas == nodes(1, 3))
     #expect(harness.image.partition(id)?.isReassigning == false)
   }
 

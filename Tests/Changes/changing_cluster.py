@@ -1,5 +1,6 @@
 """Brokers whose metadata can be late, whose wall clocks can jump, and which can lose power. The controller is a separate process."""
 
+import base64
 import json
 import os
 import shutil
@@ -267,6 +268,23 @@ class ChangingCluster(Zones):
 
     def delay_metadata(self, number):
         self.relay.set_late([number])
+
+    def remove_unnoticed(self, number, rest):
+        """Reassigns the partition to `rest`. The broker's metadata stops at the response that commits its removal."""
+        respond, seen = self.relay.respond, []
+        topic_id = base64.urlsafe_b64decode((self.nodes[number].data / f"{TOPIC}-0/partition.metadata").read_text().split()[-1] + "==")
+
+        def delay_after_removal(request, response):
+            if request[14:20] == b"node-%d" % number and (seen or topic_id in response):
+                seen.append(response)
+                if len(seen) == 2:
+                    self.delay_metadata(number)
+            return respond(request, response)
+
+        self.relay.respond = delay_after_removal
+        self.reassign(*rest)
+        self.wait_for(lambda: self.relay.late, "the metadata stops")
+        self.wait_for_isr(*rest)
 
     def hold_heartbeats(self, number):
         """The controller receives them, but the broker gets no response."""

@@ -242,7 +242,7 @@ extension ControllerDriver {
     let now = questions.prefix(UncleanElections.questionsMax), later = Array(questions.dropFirst(UncleanElections.questionsMax))
     let byTopic = Dictionary(grouping: now, by: { $0.partition.topicID }).ordered { $0.key < $1.key }
     let request = GetReplicaLogInfoRequest(
-      topicPartitions: byTopic.map { .init(topicId: $0.key, partitions: $0.value.map { $0.partition.partition.rawValue }) })
+      topicPartitions: byTopic.map { .init(topicId: $0.key, partitions: $0.value.map { $0.partition.partition.rawValue }) }, syncs: true)
     let peer = self.peer(address)
     peer.call(request, timeout: self.probeTimeout) { result in
       peer.close()
@@ -260,6 +260,8 @@ extension ControllerDriver {
               replica, leaderEpoch: LeaderEpoch(info.lastWrittenLeaderEpoch), endOffset: Offset(info.logEndOffset),
               highWatermark: Offset(info.highWatermark), committedEpoch: LeaderEpoch(info.committedLeaderEpoch))
             ends[partition]?.startOffset = Offset(info.logStartOffset)
+            ends[partition]?.knownLeaderEpoch = LeaderEpoch(info.currentLeaderEpoch)
+            ends[partition]?.isSyncing = info.isSyncing
             for end in info.epochEnds.suffix(UncleanElections.epochEndsMax) {
               ends[partition]?.epochEnds[LeaderEpoch(end.epoch)] = Offset(end.endOffset)
             }

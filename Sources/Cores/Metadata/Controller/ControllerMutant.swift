@@ -54,6 +54,7 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case ignoresUnsyncedTopics
   case revertDropsCopies
   case electsUnfinishedCopy
+  case electsUnsettledLog
   case completesBelowMinimum
   case revivesDeletedRecords
   case toleratesLateMetadata

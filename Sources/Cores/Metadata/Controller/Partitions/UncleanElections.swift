@@ -15,6 +15,8 @@ public struct UncleanElections: Sendable, Equatable {
     public var replicas: [NodeID]
     /// Those that run Kafka and cannot report their log ends. They rank below every replica that does.
     public var kafkaReplicas: [NodeID]
+    var leaderEpoch: LeaderEpoch
+    var formerMembers: [NodeID]
 
     /// Nil: there is nobody to ask, or nobody else may lead yet.
     init?(_ id: TopicIDPartition, _ partition: PartitionImage, on state: ControllerMachine) {
@@ -23,6 +25,7 @@ public struct UncleanElections: Sendable, Equatable {
       if replicas.isEmpty || state.someoneMayStillServe(partition) { return nil }
       (self.partition, self.partitionEpoch, self.replicas) = (id, partition.partitionEpoch, replicas)
       self.kafkaReplicas = replicas.filter { image.broker($0)?.isKafka == true }
+      (self.leaderEpoch, self.formerMembers) = (partition.leaderEpoch, partition.formerMembers)
     }
   }
 
@@ -39,11 +42,21 @@ public struct UncleanElections: Sendable, Equatable {
     public var epochEnds: [LeaderEpoch: Offset] = [:]
     /// Zero from earlier releases.
     public var startOffset: Offset = .zero
+    /// The partition's, as far as its broker has read the metadata.
+    public var knownLeaderEpoch: LeaderEpoch?
+    /// A sync of the log has begun, and has not ended.
+    public var isSyncing: Bool = false
     public init(
       _ replica: NodeID, leaderEpoch: LeaderEpoch, endOffset: Offset, highWatermark: Offset = .zero, committedEpoch: LeaderEpoch = .unknown
     ) {
       (self.replica, self.leaderEpoch, self.endOffset) = (replica, leaderEpoch, endOffset)
       (self.highWatermark, self.committedEpoch) = (highWatermark, committedEpoch)
+    }
+
+    /// Whether the replica could lose this log after its election. Unlike a former member, it may not have synced what was committed under
+    /// `fsync`, and may have yet to read that it was removed before it was added again.
+    func isUnsettled(in epoch: LeaderEpoch, formerMembers: [NodeID]) -> Bool {
+      !formerMembers.contains(self.replica) && (self.isSyncing || self.knownLeaderEpoch ?? epoch < epoch)
     }
   }
 
@@ -74,7 +87,17 @@ public struct UncleanElections: Sendable, Equatable {
     var withoutLog: [NodeID] = []
     var open: [NodeID]
     var end: Instant
+    /// When the unsettled replicas are asked again.
+    var retryAt: Instant?
+
+    var due: Instant { min(self.retryAt ?? self.end, self.end) }
+
+    var unsettled: [NodeID] {
+      self.answers.filter { $0.isUnsettled(in: self.question.leaderEpoch, formerMembers: self.question.formerMembers) }.map(\.replica)
+    }
   }
+
+  private static let retryInterval: Duration = .milliseconds(25)
 
   /// How many of its leader epochs a replica reports.
   public static let epochEndsMax: Int = 16
@@ -95,10 +118,10 @@ public struct UncleanElections: Sendable, Equatable {
   public mutating func handle(_ input: Input, now: Instant, into effects: inout [Effect]) {
     switch input {
     case .begin(let question, let isForced): self.begin(question, isForced, now, into: &effects)
-    case .answered(let partition, let epoch, let end): self.close(partition, epoch, end.replica, answer: end, into: &effects)
-    case .failed(let partition, let epoch, let replica): self.close(partition, epoch, replica, answer: nil, into: &effects)
+    case .answered(let partition, let epoch, let end): self.close(partition, epoch, end.replica, answer: end, now, into: &effects)
+    case .failed(let partition, let epoch, let replica): self.close(partition, epoch, replica, answer: nil, now, into: &effects)
     case .hasNoLog(let partition, let epoch, let replica):
-      self.close(partition, epoch, replica, answer: nil, hasNoLog: true, into: &effects)
+      self.close(partition, epoch, replica, answer: nil, hasNoLog: true, now, into: &effects)
     case .timeAdvanced: self.expire(now, into: &effects)
     case .deactivated: (self.inquiries, self.nextDeadline) = ([:], nil)
     }
@@ -118,7 +141,7 @@ public struct UncleanElections: Sendable, Equatable {
     for replica in question.replicas {
       if question.kafkaReplicas.contains(replica) {
         let unknown = LogEnd(replica, leaderEpoch: .unknown, endOffset: .unknown)
-        self.close(question.partition, question.partitionEpoch, replica, answer: unknown, into: &effects)
+        self.close(question.partition, question.partitionEpoch, replica, answer: unknown, now, into: &effects)
       } else {
         effects.append(.ask(replica, question.partition, question.partitionEpoch))
       }
@@ -126,7 +149,7 @@ public struct UncleanElections: Sendable, Equatable {
   }
 
   private mutating func close(
-    _ partition: TopicIDPartition, _ epoch: PartitionEpoch, _ replica: NodeID, answer: LogEnd?, hasNoLog: Bool = false,
+    _ partition: TopicIDPartition, _ epoch: PartitionEpoch, _ replica: NodeID, answer: LogEnd?, hasNoLog: Bool = false, _ now: Instant,
     into effects: inout [Effect]
   ) {
     // Nobody is heard who was not asked, nor twice.
@@ -134,17 +157,30 @@ public struct UncleanElections: Sendable, Equatable {
       let open = inquiry.open.firstIndex(of: replica)
     else { return }
     inquiry.open.remove(at: open)
+    if answer != nil || hasNoLog { inquiry.answers.removeAll { $0.replica == replica } }
     if let answer { inquiry.answers.append(answer) }
     if hasNoLog { inquiry.withoutLog.append(replica) }
+    if inquiry.open.isEmpty, !inquiry.unsettled.isEmpty {
+      inquiry.retryAt = now + Self.retryInterval
+      self.nextDeadline = min(self.nextDeadline ?? inquiry.due, inquiry.due)
+    }
     self.inquiries[partition] = inquiry
-    if inquiry.open.isEmpty { self.conclude(partition, into: &effects) }
+    if inquiry.open.isEmpty, inquiry.retryAt == nil { self.conclude(partition, into: &effects) }
   }
 
   private mutating func expire(_ now: Instant, into effects: inout [Effect]) {
     guard let due = self.nextDeadline, due <= now else { return }
-    for partition in self.inquiries.filter({ $0.value.end <= now }).keys.sorted() { self.conclude(partition, into: &effects) }
+    for (partition, var inquiry) in self.inquiries.filter({ $0.value.due <= now }).ordered(by: { $0.key < $1.key }) {
+      if inquiry.end <= now {
+        self.conclude(partition, into: &effects)
+        continue
+      }
+      (inquiry.open, inquiry.retryAt) = (inquiry.unsettled, nil)
+      effects += inquiry.open.map { .ask($0, partition, inquiry.question.partitionEpoch) }
+      self.inquiries[partition] = inquiry
+    }
     // The least of them, in any order.
-    self.nextDeadline = self.inquiries.values.lazy.map(\.end).min()
+    self.nextDeadline = self.inquiries.values.lazy.map(\.due).min()
   }
 
   private mutating func conclude(_ partition: TopicIDPartition, into effects: inout [Effect]) {
@@ -202,6 +238,13 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
     }
     // Somebody may have come who can lead without loss.
     guard var change = plan.change(), let leader = change.leader, leader != .none else { throw ApiError(.eligibleLeadersNotAvailable) }
+    let end: UncleanElections.LogEnd? = self.logEnds.first { $0.replica == leader }
+    if end?.isUnsettled(in: partition.leaderEpoch, formerMembers: partition.formerMembers) == true,
+      !mutates(state.mutant, .electsUnsettledLog)
+    {
+      let cause: String = end?.isSyncing == true ? "is still syncing it" : "its metadata is late"
+      throw ApiError(.eligibleLeadersNotAvailable, "Broker \(leader) has the best log, but \(cause). Try again in a moment.")
+    }
     if plan.election == .mostComplete(leader) { change.electedLogStart = comparison.logStart(for: leader) }
     return Decision([.partitionChange(self.partition, change)], leader)
   }

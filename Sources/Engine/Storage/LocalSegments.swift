@@ -13,10 +13,8 @@ import Records
 /// Whatever moves or removes a batch forgets the cached boundaries.
 struct LocalSegments: Sendable {
   var config: LogConfig
-  /// How appends date their file. Records can age by that date.
-  var dating: FileDating = .system
-  /// Nil unless a segment may be undated. None of those is older than this, by the times that a recovery found on their files.
-  private var undatedSince: Timestamp?
+  /// The time of an append is later than the system's, which therefore must not date the file. Records can age by that date.
+  var isClockBehind: Bool = false
   private(set) var all: [Segment] = []
   /// The offset that the next batch gets.
   private(set) var endOffset: Offset
@@ -100,7 +98,6 @@ struct LocalSegments: Sendable {
         // Also a time in the future, because this clock may be the one that is wrong.
         segment.lastTouched = Timestamp(max(modified, 0))
         segment.createdAt = min(segment.lastTouched, now)
-        if segment.isUndated { self.undatedSince = Timestamp(0) }
       }
       if let sealed = segment.sealed {
         segment.byteCount = try sealed.byteCount()
@@ -219,26 +216,17 @@ struct LocalSegments: Sendable {
 
   /// Writes one or more batches to the active segment. `noteAppended` follows for each.
   mutating func write(_ header: BatchHeader, body: ByteBuffer, now: Timestamp) throws(SegmentWriteFailure) {
-    if self.dating == .later, self.undatedSince == nil { self.undatedSince = now }
     try self.all[self.activeIndex].write(
-      header, body: body, config: self.config, recent: self.recentWrites, now: self.dating == .later ? Segment.undated : now,
-      setsFileTime: self.dating != .system)
+      header, body: body, config: self.config, recent: self.recentWrites, now: now, setsFileTime: self.isClockBehind)
   }
 
   /// No sync of records makes their file's time durable, so those that a recovery has found count as new.
   mutating func noteRecovered(from offset: Offset, now: Timestamp) {
     guard offset < self.endOffset else { return }
-    for index in self.index(for: offset)..<self.count where self.all[index].byteCount > 0 && !self.all[index].isUndated {
-      self.undatedSince = max(self.undatedSince ?? now, self.all[index].lastTouched)
-      self.all[index].createdAt = now
-      self.all[index].setDate(Segment.undated)
+    for index in self.index(for: offset)..<self.count where self.all[index].byteCount > 0 {
+      self.all[index].lastTouched = max(self.all[index].lastTouched, now)
+      try? self.all[index].log.open().setModificationTime(self.all[index].lastTouched.rawValue)
     }
-  }
-
-  /// - Parameter now: by a clock that was compared with the other nodes'.
-  mutating func dateUndatedSegments(now: Timestamp) {
-    guard let since = self.undatedSince.take() else { return }
-    for index in self.all.indices where self.all[index].isUndated { self.all[index].setDate(max(since, now)) }
   }
 
   /// Takes a written batch into the indexes and the end offset.

@@ -230,11 +230,8 @@ extension PartitionLog {
     self.store.checkpoints.setLogStartOffset(offset, of: self.topicPartition)
   }
 
-  /// See `LocalSegments.dateUndatedSegments`.
-  public mutating func dateUndatedSegments(now: Timestamp) { self.segments.dateUndatedSegments(now: now) }
-
-  /// Applies to the appends that follow.
-  public mutating func setDating(_ dating: FileDating) { self.segments.dating = dating }
+  /// Applies to the appends that follow: their time is later than the system's.
+  public mutating func noteClock(isBehind: Bool) { self.segments.isClockBehind = isBehind }
 
   /// Ends the log for good. Its files stay where they are until the ticket's `mark`.
   /// - Parameter id: makes the new name of the directory unique.

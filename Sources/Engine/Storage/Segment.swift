@@ -14,15 +14,6 @@ enum SegmentWriteFailure: Error {
   case torn(DiskError, undoing: DiskError)
 }
 
-/// How an append dates its segment's file.
-public enum FileDating: Sendable {
-  case system
-  /// With the time of the append, because the system's clock is behind.
-  case corrected
-  /// Once the clock has been compared with the other nodes'. Until then, the segment is undated.
-  case later
-}
-
 /// How often each index of a segment had been changed when a checkpoint began.
 struct IndexMark: Sendable {
   let segment: Offset
@@ -33,10 +24,6 @@ struct IndexMark: Sendable {
 
 /// One segment of a partition's log: its file, its indexes, and what is known of its contents.
 struct Segment: Sendable {
-  /// The `lastTouched` of a segment whose age is not known yet: the latest time that every file system can store. Every copy of the file
-  /// keeps it, and no release expires it.
-  static var undated: Timestamp { Timestamp(Int64(Int32.max) * 1_000) }
-
   let baseOffset: Offset
   private(set) var log: FileSlot
   /// Nil: the log lies as it was written.
@@ -105,13 +92,6 @@ struct Segment: Sendable {
   var storedByteCount: Int64 { self.sealed == nil ? self.byteCount : self.sealedByteCount }
 
   var isUnsynced: Bool { self.syncedByteCount < self.byteCount }
-
-  var isUndated: Bool { self.lastTouched == Self.undated }
-
-  mutating func setDate(_ time: Timestamp) {
-    self.lastTouched = time
-    try? self.log.open().setModificationTime(time.rawValue)
-  }
 
   /// The file that is written to. Not of a sealed segment.
   func file() throws(DiskError) -> any DiskFile {

@@ -14,7 +14,7 @@ struct ChangeSafetyTests {
     .ignoresUnsyncedTopics: Self.goesByThePolicyOfTheCrash, .revertDropsCopies: Self.dropsOnlyTheAbsentTarget,
     .electsUnfinishedCopy: Self.electsNoUnfinishedCopy, .toleratesLateMetadata: Self.fencesLateBroker,
     .recreatesUnseenTopic: Self.awaitsDeletionBeforeCreation, .revivesDeletedRecords: Self.handsOnTheLogStart,
-    .completesBelowMinimum: Self.keepsTheSourceUntilTheTargetsCanCommit,
+    .completesBelowMinimum: Self.keepsTheSourceUntilTheTargetsCanCommit, .electsUnsettledLog: Self.electsNoUnsettledLog,
   ]
 
   @Test(arguments: ControllerMutant.allCases.filter { Self.promises[$0] != nil }) func promiseHolds(mutant: ControllerMutant) throws {
@@ -50,7 +50,7 @@ struct ChangeSafetyTests {
     /// Each log is given as the ends of its leader epochs. Returns the leader afterwards.
     mutating func compare(
       _ logs: KeyValuePairs<Int32, KeyValuePairs<Int32, Int64>>, isForced: Bool = false, starts: [Int32: Int64] = [:],
-      emptiedIn: Int32? = nil, committed: [Int32: Int64] = [:]
+      emptiedIn: Int32? = nil, committed: [Int32: Int64] = [:], syncing: [Int32] = [], late: [Int32] = []
     ) -> Int32 {
       let ends = logs.map { node, epochs in
         var end = UncleanElections.LogEnd(
@@ -60,6 +60,8 @@ struct ChangeSafetyTests {
         if epochs.isEmpty { (end.endOffset, end.highWatermark) = (end.startOffset, end.startOffset) }
         if epochs.isEmpty, let emptiedIn { end.epochEnds[LeaderEpoch(emptiedIn)] = end.endOffset }
         if let offset = committed[node] { end.highWatermark = Offset(offset) }
+        end.isSyncing = syncing.contains(node)
+        end.knownLeaderEpoch = late.contains(node) ? LeaderEpoch(0) : self.partition.leaderEpoch
         return end
       }
       _ = try? self.harness.run(
@@ -69,6 +71,36 @@ struct ChangeSafetyTests {
   }
 
   // MARK: Elections
+
+  private static func electsNoUnsettledLog(_ mutant: ControllerMutant?) throws -> Bool {
+    var cluster = try Cluster(mutant, minInSync: 1)
+    try cluster.fence(3, 2, 1)
+    try cluster.restart(3, 2, 1)
+    let logs: KeyValuePairs<Int32, KeyValuePairs<Int32, Int64>> = [1: [0: 3], 2: [0: 3], 3: [0: 7]]
+    return cluster.compare(logs, syncing: [3]) == -1 && cluster.compare(logs, isForced: true, late: [3]) == -1
+      && cluster.compare(logs, syncing: [1, 2], late: [1, 2]) == 3
+  }
+
+  @Test func anUnsettledReplicaIsAskedAgain() throws {
+    var cluster = try Cluster(minInSync: 1)
+    try cluster.fence(3, 2, 1)
+    try cluster.restart(3, 2, 1)
+    let question = try #require(cluster.harness.machine.uncleanQuestions(countMax: 1).first)
+    var elections = UncleanElections()
+    func tell(_ input: UncleanElections.Input, at milliseconds: Int) -> [UncleanElections.Effect] {
+      var effects: [UncleanElections.Effect] = []
+      elections.handle(input, now: .origin + .milliseconds(milliseconds), into: &effects)
+      return effects
+    }
+    var ends = nodes(1, 2, 3).map { UncleanElections.LogEnd($0, leaderEpoch: LeaderEpoch(0), endOffset: Offset(3)) }
+    ends[2].isSyncing = true
+    _ = tell(.begin(question, isForced: false), at: 0)
+    for end in ends { #expect(tell(.answered(cluster.id, question.partitionEpoch, end), at: 1) == []) }
+    #expect(tell(.timeAdvanced, at: 26) == [.ask(NodeID(3), cluster.id, question.partitionEpoch)])
+    ends[2].isSyncing = false
+    let election = ElectUncleanLeader(cluster.id, partitionEpoch: question.partitionEpoch, logEnds: ends)
+    #expect(tell(.answered(cluster.id, question.partitionEpoch, ends[2]), at: 27) == [.elect(election)])
+  }
 
   private static func electsTheMostCompleteLog(_ mutant: ControllerMutant?) throws -> Bool {
     var cluster = try Cluster(mutant)
@@ -494,14 +526,14 @@ struct ChangeSafetyTests {
     #expect(clocks.reference(for: NodeID(1), in: cluster.harness.image, now: .origin + .seconds(60)) == Timestamp(61_000))
   }
 
-  @Test func aNewControllerWaitsAMinuteForTheClockOfAFencedBroker() throws {
+  @Test func aNewControllerWaitsTenSecondsForTheClockOfAFencedBroker() throws {
     var cluster = try Cluster()
     try cluster.fence(2, 3, 4, 5)
     var clocks = PeerClocks()
-    for second in [0, 30, 59, 60, 121] {
+    for second in [0, 5, 9, 10, 21] {
       let now = Instant.origin + .seconds(second)
       clocks.note(Timestamp(9_000_000), of: NodeID(1), now: now)
-      #expect(clocks.reference(for: NodeID(1), in: cluster.harness.image, now: now) == (second == 60 ? .none : Timestamp(0)))
+      #expect(clocks.reference(for: NodeID(1), in: cluster.harness.image, now: now) == (second == 10 ? .none : Timestamp(0)))
     }
   }
 

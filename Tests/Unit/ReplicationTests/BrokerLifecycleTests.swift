@@ -81,8 +81,8 @@ struct BrokerLifecycleTests {
         .registered(BrokerEpoch(7)), Self.beat(2, 3, wantsFence: true),
       ])
     #expect(story.machine.phase == .catchingUp)
-    #expect(story.at(20, .metadataApplied(Offset(7), knownEpoch: BrokerEpoch(7))) == [.load])
-    #expect(story.at(25, .heartbeatEnded(2, .answered(.init(isFenced: true)))) == [Self.beat(3, 7, wantsFence: true)])
+    #expect(story.at(20, .metadataApplied(Offset(7), knownEpoch: BrokerEpoch(7))) == [])
+    #expect(story.at(25, .heartbeatEnded(2, .answered(.init(isFenced: true)))) == [.load, Self.beat(3, 7, wantsFence: true)])
     #expect(story.at(26, .heartbeatEnded(3, .answered(.init(isFenced: true)))) == [])
     #expect(story.at(30, .partitionsLoaded) == [Self.beat(4, 7)])
     #expect(!story.machine.lease.isLive(at: story.now))
@@ -246,9 +246,23 @@ struct BrokerLifecycleTests {
     _ = story.at(0, .started)
     _ = story.at(0, .metadataApplied(Offset(3), knownEpoch: nil))
     _ = story.at(10, .registrationEnded(1, .registered(BrokerEpoch(7))))
-    #expect(story.at(20, .metadataApplied(Offset(6), knownEpoch: BrokerEpoch(5))) == [])
+    _ = story.at(15, .heartbeatEnded(2, .answered(.init(isFenced: true))))
+    #expect(story.at(20, .metadataApplied(Offset(6), knownEpoch: BrokerEpoch(5))) == [Self.beat(3, 6, wantsFence: true)])
     #expect(story.machine.phase == .catchingUp)
     #expect(story.at(21, .metadataApplied(Offset(7), knownEpoch: BrokerEpoch(7))) == [.load])
+  }
+
+  @Test("It loads nothing while the controller awaits a second clock, and asks again soon")
+  func awaitedClock() {
+    var (story, answer) = (Story(), HeartbeatAnswer(isFenced: true))
+    _ = story.at(0, .started)
+    _ = story.at(0, .metadataApplied(Offset(7), knownEpoch: BrokerEpoch(7)))
+    _ = story.at(10, .registrationEnded(1, .registered(BrokerEpoch(7))))
+    answer.peerClock = Timestamp(0)
+    #expect(story.at(11, .heartbeatEnded(2, .answered(answer))) == [])
+    #expect(story.at(91, .timerFired) == [Self.beat(3, 7, wantsFence: true)])
+    answer.peerClock = Timestamp(1_000)
+    #expect(story.at(92, .heartbeatEnded(3, .answered(answer))) == [.load])
   }
 
   @Test("Registration is tried until the time for it is over; each reason is told once")

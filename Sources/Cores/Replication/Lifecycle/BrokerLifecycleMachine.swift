@@ -1,8 +1,8 @@
 import Base
 import Model
 
-/// A broker's membership in its cluster, as it sees it: registers, catches up with the metadata, has its partitions loaded, asks to be
-/// unfenced, keeps its session and with it its lease alive, and leaves in good order (KIP-631, KIP-500).
+/// A broker's membership in its cluster, as it sees it: registers, catches up with the metadata, compares its clock, has its
+/// partitions loaded, asks to be unfenced, keeps its session and with it its lease alive, and leaves in good order (KIP-631, KIP-500).
 ///
 /// ```
 /// registering --epoch--> catching up --knows itself--> loading --loaded--> fenced <--answers--> unfenced
@@ -160,7 +160,8 @@ public struct BrokerLifecycleMachine: Sendable {
       if leaving.deadline <= now { return self.leave(.timedOut, into: &effects) }
       if leaving.silenceEnd <= now { return self.leave(.noController, into: &effects) }
     }
-    if self.phase == .catchingUp, self.knowsItself {
+    // Recovery, appends, uploads and offset commits store times by which records expire. A clock that is behind must not set those.
+    if self.phase == .catchingUp, self.knowsItself, self.deletionPermit.hasComparedClock {
       if self.loading == .notBegun {
         self.loading = .underWay
         effects.append(.load)
@@ -302,6 +303,7 @@ public struct BrokerLifecycleMachine: Sendable {
   ) {
     self.controllerSession = answer.session ?? self.settings.kafkaSession
     self.deletionPermit.note(answer, sentAt: beat.sentAt, now: now)
+    if !self.deletionPermit.hasComparedClock { self.beatAt = self.beatAt.map { min($0, now + self.backoff(2)) } }
     // Only a routine heartbeat is postponed, never one that is due early because it has something to report.
     if answer.session == nil, self.leaving == nil, self.beatAt == beat.sentAt + self.settings.heartbeatInterval {
       self.beatAt = beat.sentAt + self.settings.kafkaHeartbeatInterval

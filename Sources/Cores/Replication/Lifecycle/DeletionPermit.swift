@@ -22,7 +22,7 @@ public struct DeletionPermit: Hashable, Sendable {
   /// A new controller knows no other clock at first.
   private var isPeerClockAwaited: Bool = false
   /// A heartbeat has returned the other nodes' clock, or shown that there is none.
-  public private(set) var hasComparedClock: Bool = false
+  private(set) var hasComparedClock: Bool = false
 
   public init() {}
 

@@ -114,7 +114,7 @@ final class BrokerLifecycleManager: Sendable {
       var effects: [BrokerLifecycleEffect] = []
       state.machine.handle(input, now: now, into: &effects)
       for case .heartbeat(let heartbeat) in effects { state.unsentHeartbeats.append(heartbeat) }
-      self.lease.update(state.machine.deletionPermit, sendsHeartbeats: state.hooks != nil)
+      self.lease.update(state.machine.deletionPermit)
       isRevived = self.updateLease(state, now)
       self.arm(&state, now)
       return (effects, state.hooks)

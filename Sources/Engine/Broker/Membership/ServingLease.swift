@@ -15,7 +15,6 @@ public final class ServingLease: Sendable {
   private let permit: Mutex<DeletionPermit> = Mutex(DeletionPermit())
   /// That of `permit`, so that an append takes no lock.
   private let clock: Atomic<Int64> = Atomic(ReferenceClock.unknown.rawValue)
-  private let isClockAwaited: Atomic<Bool> = Atomic(false)
 
   public init(_ initial: BrokerLease) {
     self.lease = Mutex(initial)
@@ -47,27 +46,15 @@ public final class ServingLease: Sendable {
 
   /// The same, for an append to `log`.
   func timestamp(_ environment: any Environment, now: Instant? = nil, for log: inout PartitionLog) -> Timestamp {
-    let isCompared: Bool = self.hasComparedClock
     let (clock, own): (ReferenceClock, Timestamp) = (ReferenceClock(rawValue: self.clock.load(ordering: .relaxed)), environment.wallClock())
     let time: Timestamp = clock.timestamp(wallClock: own, now: now ?? environment.now())
-    log.setDating(!isCompared ? .later : time == own ? .system : .corrected)
+    log.noteClock(isBehind: time != own)
     return time
   }
 
-  /// As `deletionTime`, after the undated segments of `log` are dated.
-  func deletionTime(_ environment: any Environment, for log: inout PartitionLog) -> Timestamp? {
-    guard let time = self.deletionTime(environment) else { return nil }
-    log.dateUndatedSegments(now: self.timestamp(environment))
-    return time.earliest
-  }
-
-  /// A heartbeat has returned the other nodes' clock, or shown that there is none.
-  var hasComparedClock: Bool { !self.isClockAwaited.load(ordering: .acquiring) }
-
-  func update(_ permit: DeletionPermit, sendsHeartbeats: Bool) {
-    self.clock.store(permit.clock.rawValue, ordering: .relaxed)
+  func update(_ permit: DeletionPermit) {
     self.permit.withLock { $0 = permit }
-    self.isClockAwaited.store(sendsHeartbeats && !permit.hasComparedClock, ordering: .releasing)
+    self.clock.store(permit.clock.rawValue, ordering: .relaxed)
   }
 
   /// Changes the lease; returns what it is afterwards.

@@ -183,11 +183,9 @@ final class ProduceAppender: Sendable {
     guard case .bytes(let records)? = data.records else {
       return answer.fail(.invalidRecord, "The partition's records are empty: exactly one record batch is expected.")
     }
-    let setsTimestamp: Bool = topic.validator.rules.timestampType == .logAppendTime
-    if setsTimestamp, !partition.surroundings.lease.hasComparedClock {
-      return answer.fail(.notLeaderOrFollower, "This broker has yet to compare its clock with another node's, which LogAppendTime needs.")
-    }
-    let now: Timestamp = setsTimestamp ? partition.surroundings.lease.timestamp(self.node.environment) : self.node.environment.wallClock()
+    let now: Timestamp =
+      topic.validator.rules.timestampType == .logAppendTime
+      ? partition.surroundings.lease.timestamp(self.node.environment) : self.node.environment.wallClock()
     let batch: ValidatedBatch
     do throws(BatchRefusal) {
       batch = try self.workspaces.validate(with: topic.validator) { validator, workspace throws(BatchRefusal) in

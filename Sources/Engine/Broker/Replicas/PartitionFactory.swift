@@ -84,7 +84,7 @@ final class PartitionFactory: Sendable {
     let settings = self.topicSettings.settings(config)
     let directory = self.directories.home(of: partition)
     var report = RecoveryReport(topicPartition: partition, wasClean: true, recoveryPoint: .zero)
-    var log: PartitionLog
+    let log: PartitionLog
     do throws(StorageError) {
       log = try PartitionLog.open(
         in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log,
@@ -94,8 +94,6 @@ final class PartitionFactory: Sendable {
       if report.removedByteCount > 0 || !report.notices.isEmpty { self.node.events.record(.logRecovered(report)) }
       throw error
     }
-    let lease: ServingLease = self.replicator.lease
-    if lease.hasComparedClock { log.dateUndatedSegments(now: lease.timestamp(self.node.environment)) }
     if report.isWorthTelling { self.node.events.record(.logRecovered(report)) }
     let highWatermark = directory.store.checkpointedHighWatermark(of: partition)
     return self.partition(of: log, in: directory, topicID, image, settings, highWatermark: highWatermark)

@@ -203,8 +203,7 @@ struct LogProducers: Sendable {
         if header.nextOffset <= start { continue }
         let isMarker = header.attributes.isControl && !self.store.makes(.forgetsMarkers)
         let end = isMarker ? TransactionEnd(header, batch: try segments[index].batch(header, at: place)) : nil
-        let time: Timestamp = segments[index].isUndated ? segments[index].createdAt : segments[index].lastTouched
-        if let ended = table.record(ProducerBatch(header, end: end), at: time) {
+        if let ended = table.record(ProducerBatch(header, end: end), at: segments[index].lastTouched) {
           ends.append(ReplayedEnd(transaction: ended, segment: index, firstOpenTransactionOffset: table.firstOpenTransactionOffset))
         }
       }

@@ -71,7 +71,8 @@ final class ChangeWriter: Sendable {
     let peer: Peer = self.client.peer(at: NodeAddress(host: node.host, port: NodeSettings.clientPort))
     peer.call(request, notAbove: 12, timeout: .milliseconds(1_500)) { result in
       self.state.withLock { $0.openCount -= 1 }
-      guard let response = (try? result.get())?.responses.first?.partitionResponses.first, response.errorCode == .none else { return }
+      guard let response = (try? result.get())?.responses.first?.partitionResponses.first else { return }
+      if response.errorCode != .none { return self.cluster.board.record(.note("\(number): \(response.errorCode)"), self.client.subject) }
       acknowledged(Offset(response.baseOffset), Timestamp(response.logAppendTimeMs))
     }
   }

@@ -1,4 +1,5 @@
 import Base
+import Broker
 import Metadata
 import Model
 import VirtualWorld
@@ -80,7 +81,10 @@ struct RetentionCheck: Sendable {
           let (all, deleted): (Int, Int) =
             (batches.reduce(0) { $0 + $1.byteCount }, batches.filter { $0.nextOffset <= start }.reduce(0) { $0 + $1.byteCount })
           return all - (limit > 0 ? min(deleted, topic.segmentBytes) : 0) > limit
-        }.map { "\(name) on node \($0.id)" }
+        }.map { node in
+          let start: Offset = node.servingBroker?.partitionMeasures.first { $0.name == name }?.logStartOffset ?? .unknown
+          return "\(name) on node \(node.id), which starts at \(start)"
+        }
       }
     }
   }

@@ -13,7 +13,7 @@ public struct PeerClocks: Sendable {
   /// A clock may have been corrected since an older reading.
   private static let ageMax: Duration = .seconds(10)
   /// How long a controller that has no other clock waits for a fenced broker's. Those that restart with it are fenced at first.
-  private static let patience: Duration = .seconds(60)
+  private static let patience: Duration = .seconds(10)
   private var readings: [NodeID: Reading] = [:]
   /// The first and the last of the readings that have followed each other without a gap.
   private var period: ClosedRange<Instant>?

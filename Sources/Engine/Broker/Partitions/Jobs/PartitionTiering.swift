@@ -49,7 +49,7 @@ struct PartitionTiering: Sendable {
       }
       var (stableEnd, failure): (Offset, StorageError?) = (state.log.logStartOffset, nil)
       do throws(StorageError) { stableEnd = try state.lastStableOffset() } catch { failure = error }
-      let expiryTime: Timestamp? = self.partition.surroundings.lease.deletionTime(environment, for: &state.log)
+      let expiryTime: Timestamp? = self.partition.surroundings.lease.deletionTime(environment)?.earliest
       var config: LogConfig = state.log.config
       if expiryTime == nil { (config.retentionAge, config.retentionBytes) = (nil, nil) }
       var log: LocalLog = LocalLog(

@@ -87,6 +87,15 @@ final class ChangeAdmin: Sendable {
     }
   }
 
+  /// Sets these configs of the operator's topic again, unless it has them. True once it does.
+  func ensure(_ configs: [(name: String, value: String)]) -> Bool {
+    let topic: ConfigResource = .topic(ChangeCheck.partition.topic)
+    guard let image = self.image, self.state.withLock({ $0.openCount == 0 }) else { return false }
+    if configs.allSatisfy({ image.configs(of: topic)[$0.name] == $0.value }) { return true }
+    self.alter(topic, configs.map { ($0.name, $0.value) })
+    return false
+  }
+
   /// Sends what is needed to undo the changes of the cluster. True once nothing is.
   func restoreSettings() -> Bool {
     guard let image = self.image, self.state.withLock({ $0.openCount == 0 }) else { return false }

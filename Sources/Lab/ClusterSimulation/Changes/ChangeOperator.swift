@@ -99,7 +99,9 @@ final class ChangeOperator: Sendable {
       guard let partition = self.registration, self.check.lastAcknowledged > began else { return false }
       return !partition.isReassigning && partition.inSyncReplicas.count == partition.assignedReplicas.count
     }
-    self.resetTopic()
+    guard simulation.wait(timeout, "the configs of \(Self.topic) were not reset", until: { self.admin.ensure(Self.topicConfigs) }) else {
+      return
+    }
     guard simulation.wait(timeout, "\(ChangeCheck.partition) did not recover: \(self.registration as Any)", until: { isHealthy }) else {
       return
     }

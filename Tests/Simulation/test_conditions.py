@@ -148,6 +148,10 @@ REGRESSIONS = [
     (9350586, "--nodes 3 --seconds 75 --roles separate --faults all --load mixed --conditions changes,racks,retention"),
     # A new controller whose clock was ahead deleted by it, because all other brokers were fenced.
     (9350638, "--nodes 3 --seconds 75 --faults all --load varied --conditions log-dirs,security,share-groups,tokens"),
+    # A follower without read-ahead dropped the response with the last log start offset, and never got it again.
+    (9353079, "--nodes 3 --seconds 26 --faults all --load varied --conditions retention,slow-network"),
+    # The operator tried only once to reset its topic, which kept rejecting the writer's timestamps.
+    (9353147, "--nodes 3 --seconds 26 --faults all --load mixed --conditions changes,retention,share-groups"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = [

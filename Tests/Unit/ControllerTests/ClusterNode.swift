@@ -100,7 +100,8 @@ final class ClusterNode: Sendable {
         guard let end = ends[TopicIDPartition(topic.topicId, PartitionID(number))] else {
           return .init(partition: number, errorCode: .unknownTopicOrPartition)
         }
-        return .init(partition: number, lastWrittenLeaderEpoch: end.epoch, logEndOffset: end.end)
+        let current = self.image.topic(topic.topicId)?[PartitionID(number)]?.leaderEpoch.rawValue ?? -1
+        return .init(partition: number, lastWrittenLeaderEpoch: end.epoch, currentLeaderEpoch: current, logEndOffset: end.end)
       }
       response.topicPartitionLogInfoList.append(.init(topicId: topic.topicId, partitionLogInfo: infos))
     }

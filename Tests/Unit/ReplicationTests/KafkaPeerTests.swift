@@ -12,7 +12,7 @@ import Testing
     var effects: [BrokerLifecycleEffect] = []
     let inputs: [BrokerLifecycleInput] = [
       .started, .registrationEnded(1, .registered(BrokerEpoch(7))), .metadataApplied(Offset(7), knownEpoch: BrokerEpoch(7)),
-      .partitionsLoaded, .heartbeatEnded(3, .answered(.init(isFenced: false))),
+      .heartbeatEnded(2, .answered(.init(isFenced: true))), .partitionsLoaded, .heartbeatEnded(4, .answered(.init(isFenced: false))),
     ]
     for input in inputs { machine.handle(input, now: .origin, into: &effects) }
     #expect(machine.heartbeatTimeout == .milliseconds(4500))

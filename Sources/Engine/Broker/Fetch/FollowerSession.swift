@@ -156,7 +156,12 @@ final class FollowerSession: Expirable {
         if case .success(let new) = partition, new === old {} else { replaced = (old, slot) }
       }
       let isDirty = state.slots[slot]?.isDirty ?? false
-      let isNew = state.slots[slot]?.isNew ?? true
+      // A follower that reports a stored log start offset or a sync drops the response that was under way.
+      let old: FetchInterest = state.slots[slot]?.interest ?? interest
+      let mayHaveDropped: Bool =
+        state.window == nil && old.fetchOffset == interest.fetchOffset
+        && (old.logStartOffset, old.syncedOffset) != (interest.logStartOffset, interest.syncedOffset)
+      let isNew = (state.slots[slot]?.isNew ?? true) || mayHaveDropped
       state.slots[slot] = Slot(interest: interest, partition: partition, isDirty: isDirty, isNew: isNew)
     } else {
       slot = state.freeSlots.popLast() ?? state.slots.count

@@ -170,8 +170,8 @@ public struct UncleanElections: Sendable, Equatable {
 
   private mutating func expire(_ now: Instant, into effects: inout [Effect]) {
     guard let due = self.nextDeadline, due <= now else { return }
-    for (partition, var inquiry) in self.inquiries.filter({ $0.value.due <= now }).ordered(by: { $0.key < $1.key }) {
-      if inquiry.end <= now {
+    for partition in self.inquiries.filter({ $0.value.due <= now }).keys.sorted() {
+      guard var inquiry = self.inquiries[partition], inquiry.end > now else {
         self.conclude(partition, into: &effects)
         continue
       }

@@ -152,6 +152,12 @@ REGRESSIONS = [
     (9353079, "--nodes 3 --seconds 26 --faults all --load varied --conditions retention,slow-network"),
     # The operator tried only once to reset its topic, which kept rejecting the writer's timestamps.
     (9353147, "--nodes 3 --seconds 26 --faults all --load mixed --conditions changes,retention,share-groups"),
+    # Tiering was turned on again while its manifest was being emptied. Local retention and the cleanup each deleted one copy.
+    (9353392, "--nodes 1 --seconds 20 --faults all --load recovery"),
+    # The checker looked for reused offsets before the first election.
+    (9353703,
+     "--nodes 3 --seconds 30 --roles separate --faults all --load varied "
+     "--conditions changes,floating-addresses,log-dirs,security,share-groups,tiered-storage"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = [

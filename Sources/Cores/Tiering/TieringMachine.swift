@@ -84,6 +84,9 @@ public struct TieringMachine: Sendable {
   private var localStartAtLoad: Offset = .zero
   private var generation: Int64 = 0
   private var unconfirmedStart: (localStart: Offset, at: Instant)?
+  /// The manifest that this leader empties because tiering was turned off, and when its last request ended. Its objects stay until the
+  /// config is confirmed after that.
+  private var withdrawn: (manifest: RemoteManifest, epoch: LeaderEpoch, at: Instant)?
   private var wantsLoad: Bool = false
   /// With the leader epoch in which it was made.
   private var pending: (request: Request, epoch: LeaderEpoch?)?
@@ -134,7 +137,9 @@ public struct TieringMachine: Sendable {
     case .retry: self.isBackingOff = false
     case .changed: break
     case .manifestWanted: self.wantsLoad = true
-    case .loaded, .compared, .uploaded, .foundProducers, .audited, .listed, .done, .failed: self.conclude(input, log, &effects)
+    case .loaded, .compared, .uploaded, .foundProducers, .audited, .listed, .done, .failed:
+      self.withdrawn?.at = now
+      self.conclude(input, log, &effects)
     }
     self.noteConfigChange(log)
     let uploadedEnd: Offset = self.uploadedEnd(log)
@@ -232,6 +237,18 @@ public struct TieringMachine: Sendable {
     // The topic may have stopped being backed up during the download.
     let isOnlyReading: Bool = log.isPartial && log.config.uploads == nil
     if log.role == .resuming(epoch) { return mayWrite || isOnlyReading ? self.resume(stored, log, epoch) : nil }
+    if let (old, oldEpoch, time) = self.withdrawn, oldEpoch == epoch, stored.isEmpty {
+      guard mayWrite else { return nil }
+      var kept: RemoteManifest = old
+      kept.advanceStart(to: log.lineage.start)
+      // Replicas may have dropped their copies since tiering was turned on again.
+      if !log.config.deletesRemoteLog, !kept.isEmpty {
+        self.garbage = []
+        return self.commit(kept, epoch)
+      }
+      guard kept.isEmpty || log.configOffset != nil && log.configConfirmedAt > time else { return nil }
+    }
+    self.withdrawn = nil
     if mayWrite, let wanted = stored.setAsideIfUnrelated(to: log) { return self.commit(wanted, epoch) }
     if self.uploadsInPasses(log) { return mayWrite && !self.mutant.is(.skipsCompactedBackup) ? self.backUp(stored, log, epoch) : nil }
 
@@ -241,6 +258,7 @@ public struct TieringMachine: Sendable {
     let schedule: UploadSchedule? = self.schedule?.epoch == epoch ? self.schedule : nil
     let due: [Range<Offset>] = schedule?.ranges(from: wanted.endOffset, upTo: stableEnd, log, countMax: Self.uploadCountMax) ?? []
     guard mayWrite, self.isStored || !due.isEmpty || !log.config.deletesRemoteLog && wanted != stored else { return nil }
+    if log.config.deletesRemoteLog, !stored.isEmpty { self.withdrawn = (stored, epoch, .distantFuture) }
     if !self.hasClaimed || wanted != stored { return self.commit(wanted, epoch) }
     if due.isEmpty || !self.hasCleanupFailed || self.audit != nil, let cleanup = self.cleanup(of: stored) { return cleanup }
     return due.isEmpty ? nil : .upload(due.map { RemoteSegment(id: self.newID(epoch), offsets: $0) }, epochs: log.lineage.epochs)

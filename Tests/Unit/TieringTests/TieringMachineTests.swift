@@ -72,6 +72,21 @@ private struct Record {
   }
 }
 
+@Suite struct WithdrawnManifestTests {
+  @Test(arguments: [false, true]) func objectsStayUntilTheConfigIsConfirmed(isTurnedOnAgain: Bool) {
+    var (leader, store) = (Replica(end: 30), Store())
+    leader.tick(&store)
+    let (tiered, uploads) = (leader.log.config, store.manifest?.segments.map(\.id))
+    func objectCount() -> Int { store.names.count { RemoteSegment.baseOffset(objectName: $0) != nil } }
+    (leader.log.config.tiering, leader.log.config.deletesRemoteLog, leader.log.configConfirmedAt) = (nil, true, .origin)
+    for _ in 0..<3 { leader.tick(&store) }
+    #expect(store.manifest?.isEmpty == true && objectCount() == 3)
+    if isTurnedOnAgain { leader.log.config = tiered } else { leader.log.configConfirmedAt = .distantFuture }
+    for _ in 0..<3 { leader.tick(&store) }
+    #expect(store.manifest?.segments.map(\.id) == (isTurnedOnAgain ? uploads : []) && objectCount() == (isTurnedOnAgain ? 3 : 0))
+  }
+}
+
 /// Objects by name.
 private struct Store {
   var manifest: RemoteManifest?

@@ -4,7 +4,7 @@ import pytest
 
 import single_requests as requests
 from changing_cluster import NEW, OLD, WITHOUT_SYNCS
-from compacted_backups import outage, store_settings
+from compacted_backups import objects, outage, store_settings
 from single_requests import TOPIC
 
 
@@ -61,3 +61,15 @@ def test_the_partition_changes_while_a_compared_leader_waits_for_the_store(broke
     cluster.write(["later:value"])
     cluster.expect_records(["later:value"])
     assert cluster.read(TOPIC, "--format", "%o") == str(len(OLD + NEW))
+
+
+def test_a_paused_backup_drops_deleted_records(brokers, tmp_path):
+    cluster = brokers(1, store_settings(tmp_path / "store"))
+    cluster.store = tmp_path / "store"
+    cluster.create_topic([1], {"cleanup.policy": "compact,delete"})
+    cluster.wait_for_backup()
+    cluster.write(NEW)
+    cluster.wait_for_backup()
+    cluster.alter("remote.log.copy.disable", "true")
+    assert requests.delete_records(cluster.nodes[1], len(OLD)) is None
+    cluster.wait_for(lambda: [int(each.name[:20]) for each in objects(cluster)] == [len(OLD)], "only the new records are in the store")

@@ -40,7 +40,7 @@ struct CompactedBackup: Sendable {
     if log.removalCount != self.removalCount || self.isIncremental && self.missesTombstones(stored, log) { self.pass = nil }
     if log.config.uploads?.copies != true { self.pass = nil } else if self.pass == nil { self.begin(stored, log, dueEnd: dueEnd) }
     self.pass?.manifest.advanceStart(to: log.lineage.start)
-    guard let (manifest, end, _) = self.pass else { return nil }
+    guard let (manifest, end, _) = self.pass else { return log.config.uploads?.copies == true ? nil : self.deletion(stored, log) }
     guard manifest.endOffset < end else {
       // If the commit fails, the manifest is read again, and this value is replaced.
       (self.pass, self.needsWholeLog, self.diverged) = (nil, false, [])
@@ -53,6 +53,13 @@ struct CompactedBackup: Sendable {
     // Each local segment takes at least one block of an upload.
     let limit: Offset? = log.segments.lazy.map { $0.baseOffset }.filter { $0 > manifest.endOffset }.dropFirst(64).first
     return .upload(manifest.endOffset..<min(end, limit ?? end))
+  }
+
+  /// A paused backup still gives up the records that the log has deleted, unless it is of another history.
+  private func deletion(_ stored: RemoteManifest, _ log: LocalLog) -> Step? {
+    var next: RemoteManifest = stored
+    next.advanceStart(to: log.lineage.start)
+    return self.needsWholeLog || stored.isEmpty || next == stored ? nil : .commit(next)
   }
 
   private mutating func begin(_ stored: RemoteManifest, _ log: LocalLog, dueEnd: Offset) {

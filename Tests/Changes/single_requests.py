@@ -73,10 +73,10 @@ def delete_records(node, before, timeout_ms=TIMEOUT_MS):
     return error(call(node, request).topics[0].partitions[0].error_code)
 
 
-def produce(node, records, timeout_ms=TIMEOUT_MS, transaction=None, timestamp=None, acks=-1):
+def produce(node, records, timeout_ms=TIMEOUT_MS, transaction=None, timestamp=None, acks=-1, codec=0):
     """One batch, by default with acks=all. Each record is "KEY:VALUE", or only "KEY" for a tombstone."""
     producer_id, epoch, sequence = (transaction.producer_id, transaction.epoch, transaction.sequence) if transaction else (-1, -1, -1)
-    builder = DefaultRecordBatchBuilder(2, 0, bool(transaction and transaction.name), producer_id, epoch, sequence, 1 << 20)
+    builder = DefaultRecordBatchBuilder(2, codec, bool(transaction and transaction.name), producer_id, epoch, sequence, 1 << 20)
     for offset, record in enumerate(records):
         key, _, value = record.encode().partition(b":")
         builder.append(offset, timestamp, key, value or None, [])

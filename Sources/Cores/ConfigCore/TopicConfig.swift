@@ -377,7 +377,7 @@ public final class TopicKeys: KeyGroup {
     "segment.zstd.recompress", .boolean, "false", broker: .sameName, kafka: .lacks,
     """
     Whether batches that producers compressed with gzip, snappy or lz4 are decompressed before their segment is compressed. This saves \
-    disk space but sends more bytes to consumers.
+    disk space but sends more bytes to consumers. It has no effect while retention.bytes is set.
     """
   ) { $0.sealingRecompresses = $1 }
   public let uncleanLeaderElectionEnable: TopicKey<Bool> = .init(

@@ -42,7 +42,9 @@ extension LogConfig {
 extension SealingConfig {
   fileprivate init(_ config: TopicConfig) {
     self.init(
-      level: config.sealingLevel, frameByteCount: config.sealingFrameBytes, recompresses: config.sealingRecompresses,
+      level: config.sealingLevel, frameByteCount: config.sealingFrameBytes,
+      // The decompressed batches would count toward the limit, on every replica that copies them.
+      recompresses: config.sealingRecompresses && config.retentionBytes == nil,
       lag: config.sealingLag,
       // A file takes whole blocks of the disk, so that a small one hardly shrinks.
       segmentByteCountMin: min(16 << 10, 4 * Int64(config.sealingFrameBytes)))

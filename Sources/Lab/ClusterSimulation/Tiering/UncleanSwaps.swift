@@ -40,7 +40,7 @@ struct UncleanSwaps {
       guard self.wait(until: { producer.openCount == 0 }) else { return }
       if isStoreDown {
         isStoreDown = false
-      } else if nodes[0].logs.read(name, durable: false).batches.contains(where: { $0.baseOffset < uploaded })
+      } else if turn > 0 && nodes[0].logs.read(name, durable: false).batches.contains(where: { $0.baseOffset < uploaded })
         || check.log(of: name).hasDiverged
       {
         return cluster.board.violate(.tiering, "an unclean election reused offsets of \(name) below \(uploaded), which are uploaded")

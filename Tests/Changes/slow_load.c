@@ -1,4 +1,5 @@
-// Opening a file of orders-0 waits while the file $SLOW_LOAD_FILE exists, as if the broker had many logs to load.
+// Opening a file of orders-0 waits while the file $SLOW_LOAD_FILE exists, as if the broker had many logs to load. Opening the checkpoint of
+// the log start offsets waits for $SLOW_CHECKPOINT_FILE to go.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <stdlib.h>
@@ -8,6 +9,8 @@
 static int open_slowly(const char *name, const char *path, int flags, int mode) {
   const char *gate = getenv("SLOW_LOAD_FILE");
   while (gate && strstr(path, "/orders-0/") && access(gate, F_OK) == 0) sleep(1);
+  gate = getenv("SLOW_CHECKPOINT_FILE");
+  while (gate && strstr(path, "/log-start-offset-checkpoint") && access(gate, F_OK) == 0) sleep(1);
   int (*next)(const char *, int, int) = dlsym(RTLD_NEXT, name);
   return next(path, flags, mode);
 }

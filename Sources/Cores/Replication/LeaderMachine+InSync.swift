@@ -178,7 +178,7 @@ extension LeaderMachine {
   }
 
   mutating func proposeExpansion(_ now: Instant, into effects: inout [Effect]) {
-    guard self.pending == nil, self.resignation == nil else { return }
+    guard self.pending == nil, self.resignation == nil, self.unstoredLogStart == nil else { return }
     // Nearly always nobody is to join, and a fetch must not pay for more than a look; a closure would copy the machine.
     var joining: [NodeID] = []
     for index in self.followers.indices where self.mayJoin(self.followers[index], now) { joining.append(self.followers[index].node) }
@@ -196,7 +196,8 @@ extension LeaderMachine {
   mutating func reportRecovery(into effects: inout [Effect]) {
     // Below the minimum, the high watermark stays where it is.
     let isDurable: Bool = self.log.durableEnd(self.settings.flushPolicy.durability) >= self.epochStartOffset
-    guard self.isUncleanChoice ? isDurable : self.followers.isEmpty && !self.isCatchingUp, self.pending == nil, self.resignation == nil
+    guard self.isUncleanChoice ? isDurable : self.followers.isEmpty && !self.isCatchingUp, self.pending == nil, self.resignation == nil,
+      self.unstoredLogStart == nil
     else { return }
     self.propose({ $0.isInSync }, .recovered, into: &effects)
   }

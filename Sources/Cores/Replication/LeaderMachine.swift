@@ -69,6 +69,8 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     case flushed(upTo: Offset)
     /// Records below `offset` were deleted, by retention or by a client.
     case logStartAdvanced(to: Offset)
+    /// After a crash, the log starts here or later.
+    case logStartStored(Offset)
     /// Records below `offset` may have replaced earlier values of their keys.
     case compacted(upTo: Offset)
     /// A transaction began or ended: the first offset that is not decided; nil if all are.
@@ -150,6 +152,8 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
   var hasBegun = false
   var isRecovering: Bool
   let isUncleanChoice: Bool
+  /// The log start offset from the election, until it is stored. No proposal is made meanwhile, since the controller then forgets it.
+  public var unstoredLogStart: Offset?
   var announcedEpoch: PartitionEpoch = PartitionEpoch(-1)
   var eligibleReplicas: [NodeID]
   /// A deletion up to here may have been acknowledged, so a replica joins the ISR only with this log start offset.
@@ -218,6 +222,10 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
       self.log.flushedOffset = min(max(self.log.flushedOffset, offset), self.log.logEndOffset)
       self.advanceHighWatermark(now, lease, into: &effects)
     case .logStartAdvanced(let offset): self.advanceLogStart(to: offset, into: &effects)
+    case .logStartStored(let offset):
+      guard let awaited = self.unstoredLogStart, offset >= awaited else { break }
+      self.unstoredLogStart = nil
+      self.proposeExpansion(now, into: &effects)
     case .compacted(let offset):
       self.compactedEnd = offset
       for index in self.followers.indices { self.askForSync(index, into: &effects) }

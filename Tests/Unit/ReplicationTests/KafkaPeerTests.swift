@@ -21,7 +21,7 @@ import Testing
 
     let later: Instant = .origin + .seconds(1)
     machine.handle(.controllerChanged, now: later, into: &effects)
-    machine.handle(.heartbeatEnded(4, .answered(.init(isFenced: false, session: .milliseconds(700)))), now: later, into: &effects)
+    machine.handle(.heartbeatEnded(5, .answered(.init(isFenced: false, session: .milliseconds(700)))), now: later, into: &effects)
     #expect(machine.nextDeadline == later + .milliseconds(100))
     #expect(machine.lease.expiry == later + LeaseRule(session: .milliseconds(700)).lease)
   }

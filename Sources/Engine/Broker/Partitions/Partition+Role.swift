@@ -58,6 +58,10 @@ extension Partition {
         node: self.node, registration: registration, settings: state.settings.leader, log: state.positions(highWatermark: highWatermark),
         standings: standings(), now: self.environment.now())
       Self.injectMutant(into: &leader, self.environment)
+      if start > state.logStart.stored {
+        leader.unstoredLogStart = start
+        LogStartRecorder(self).storeIfNeeded(&state)
+      }
       if let ending = state.replica.predecessor, ending.partitionEpoch == registration.partitionEpoch {
         leader.inheritProposal(adding: ending.proposedReplicas, now: self.environment.now())
       }

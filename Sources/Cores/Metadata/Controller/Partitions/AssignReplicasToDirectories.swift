@@ -92,6 +92,11 @@ public struct AssignReplicasToDirectories: ControllerRequest {
       plan.uncleanReplica = self.nodeID
       plan.inSyncReplicas.removeAll { $0 == self.nodeID }
     }
-    return plan.change()
+    var change: PartitionChange? = plan.change()
+    if former == .lostDirectory, plan.partition.assignedReplicas == [self.nodeID] {
+      // A new log reuses the deleted offsets.
+      change?.electedLogStart = isPutBack && plan.partition.leaderRecoveryState == .recovering ? plan.partition.electedLogStart : .zero
+    }
+    return change
   }
 }

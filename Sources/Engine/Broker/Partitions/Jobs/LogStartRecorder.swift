@@ -69,7 +69,10 @@ struct LogStartRecorder: Sendable {
     for (partition, start) in zip(partitions, starts) {
       partition.stepWithAttachedLog { state, effects in
         state.logStart.stored = min(start, state.log.logStartOffset)
-        partition.handle(Partition.Follower.Input.logStartStored(state.logStart.stored), &state, &effects)
+        switch state.role {
+        case .leader: partition.handle(Partition.Machine.Input.logStartStored(state.logStart.stored), &state, &effects)
+        case .follower: partition.handle(Partition.Follower.Input.logStartStored(state.logStart.stored), &state, &effects)
+        }
       }
     }
   }

@@ -1,0 +1,59 @@
+"""Deleted records stay deleted when a comparison elects a replica that missed DeleteRecords, and that one crashes."""
+
+import pytest
+
+import single_requests as requests
+from changing_cluster import NEW, OLD, WITHOUT_SYNCS, happens_within
+
+pytestmark = pytest.mark.long
+
+
+def delete_without_broker_3(brokers, replicas):
+    """Only broker 3 keeps the new records."""
+    cluster = brokers(4)
+    cluster.create_topic([1, 2, 3], WITHOUT_SYNCS)
+    cluster.wait_for_syncs(1, 2, 3)
+    cluster.write(NEW)
+    cluster.stop(3)
+    cluster.reassign(*replicas)
+    assert requests.delete_records(cluster.nodes[1], 50) is None
+    cluster.lose_power(2)
+    cluster.lose_power(1)
+    return cluster
+
+
+@pytest.mark.parametrize("replicas", [[3], [1, 2, 3]], ids=["one replica", "three"])
+def test_a_slow_checkpoint(brokers, tmp_path, replicas):
+    cluster, gate = delete_without_broker_3(brokers, replicas), tmp_path / "gate"
+    cluster.nodes[3].environment["SLOW_CHECKPOINT_FILE"] = str(gate)
+    cluster.restart(3)
+    gate.touch()
+    cluster.restart(1, 2)
+    assert cluster.wait_for_leader() == 3
+    happens_within(1, lambda: len(cluster.partition().isr_nodes) == 3)
+    cluster.alter("min.insync.replicas", 1)
+
+    cluster.kill(1, 2, 3)
+    gate.unlink()
+    cluster.restart(1, 2, 3)
+    cluster.wait_for_isr(*replicas)
+    cluster.expect_records((OLD + NEW)[50:])
+
+
+def test_a_missing_log_that_is_put_back(brokers, tmp_path):
+    cluster = delete_without_broker_3(brokers, [3])
+    cluster.restart(3)
+    cluster.delay_metadata(3)
+    cluster.restart(1, 2)
+    assert cluster.wait_for_leader() == 3
+    cluster.kill(3)
+    cluster.deliver_metadata()
+
+    log = cluster.nodes[3].data / "orders-0"
+    away = log.rename(tmp_path / "away")
+    cluster.restart(3)
+    cluster.wait_for_heartbeats(3)
+    cluster.kill(3)
+    away.rename(log)
+    cluster.restart(3)
+    cluster.expect_records((OLD + NEW)[50:])

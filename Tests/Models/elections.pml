@@ -182,7 +182,7 @@ end:
        needsComparison ->
        best = NOBODY; isLossy = false;
        if :: hasMajority -> compareUnconfirmed() :: else fi;
-       if :: best == NOBODY && haveReturned && (hasMajority || !ELR) -> isLossy = true; compareSuspects() :: else fi;
+       if :: best == NOBODY && haveReturned && hasMajority -> isLossy = true; compareSuspects() :: else fi;
 #ifdef LAST_LEADER_UNCOMPARED
        if :: (lastLeader & running) && isSubset(elr, lastLeader) -> isLossy = true; findBest(lastLeader) :: else fi;
 #endif

@@ -81,6 +81,16 @@ struct ChangeSafetyTests {
       && cluster.compare(logs, syncing: [1, 2], late: [1, 2]) == 3
   }
 
+  @Test func aReportFromBeforeARestartDoesNotCount() throws {
+    var cluster = try Cluster(minInSync: 1)
+    try cluster.fence(3, 2, 1)
+    try cluster.restart(3, 2, 1)
+    var ends = nodes(1, 2, 3).map { UncleanElections.LogEnd($0, leaderEpoch: LeaderEpoch(0), endOffset: Offset(3)) }
+    ends[0].brokerEpoch = BrokerEpoch(0)
+    let election = ElectUncleanLeader(cluster.id, partitionEpoch: cluster.partition.partitionEpoch, logEnds: ends)
+    #expect(throws: ApiError.self) { try cluster.harness.run(election) }
+  }
+
   @Test func anUnsettledReplicaIsAskedAgain() throws {
     var cluster = try Cluster(minInSync: 1)
     try cluster.fence(3, 2, 1)
@@ -200,8 +210,9 @@ struct ChangeSafetyTests {
     try cluster.setEligible(false)
     try cluster.fence(3, 2, 1)
     try cluster.restart(1)
-    #expect(cluster.partition.leader == .none)
-    #expect(cluster.compare([1: [0: 3]]) == 1)
+    #expect(cluster.partition.leader == .none && cluster.compare([1: [0: 3]]) == -1)
+    try cluster.restart(2)
+    #expect(cluster.compare([1: [0: 3], 2: [0: 3]]) == 1)
     #expect(cluster.partition.uncleanLeaderEpoch == cluster.partition.leaderEpoch)
   }
 
@@ -530,7 +541,7 @@ struct ChangeSafetyTests {
     var cluster = try Cluster()
     try cluster.fence(2, 3, 4, 5)
     var clocks = PeerClocks()
-    for second in [0, 5, 9, 10, 21] {
+    for second in [0, 5, 9, 10, 71] {
       let now = Instant.origin + .seconds(second)
       clocks.note(Timestamp(9_000_000), of: NodeID(1), now: now)
       #expect(clocks.reference(for: NodeID(1), in: cluster.harness.image, now: now) == (second == 10 ? .none : Timestamp(0)))

@@ -15,14 +15,14 @@ public struct PeerClocks: Sendable {
   /// How long a controller that has no other clock waits for a fenced broker's. Those that restart with it are fenced at first.
   private static let patience: Duration = .seconds(10)
   private var readings: [NodeID: Reading] = [:]
-  /// The first and the last of the readings that have followed each other without a gap.
+  /// The first and the last of the readings that have followed each other within a minute.
   private var period: ClosedRange<Instant>?
 
   public init() {}
 
   /// Notes the clock of a registered broker or of the controller.
   public mutating func note(_ time: Timestamp, of node: NodeID, now: Instant) {
-    self.period = (self.period.flatMap { now - $0.upperBound <= Self.patience ? min($0.lowerBound, now) : nil } ?? now)...now
+    self.period = (self.period.flatMap { now - $0.upperBound <= .seconds(60) ? min($0.lowerBound, now) : nil } ?? now)...now
     // The same in any order.
     if self.readings[node] == nil { self.readings = self.readings.filter { now - $0.value.at <= Self.ageMax } }
     self.readings[node] = Reading(time: Timestamp(min(time.rawValue, .max / 2)), at: now)

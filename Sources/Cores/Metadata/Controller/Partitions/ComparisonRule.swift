@@ -20,13 +20,13 @@ struct ComparisonRule {
   }
 
   /// All former members must be among `replicas`, and no other replica may be starting. A majority is needed too, except for a last
-  /// leader that was the only member and has synced its records, and except without an ELR, as in Kafka.
+  /// leader that was the only member and is known to have synced its records.
   func canCompareSuspects(of partition: PartitionImage, among replicas: [NodeID]) -> Bool {
     let members: [NodeID] = partition.formerMembers
     let isSynced: Bool = members.allSatisfy(partition.unconfirmedReplicas.contains)
     let isAlone: Bool = members.allSatisfy { partition.lastKnownEligibleLeaderReplicas == [$0] }
     guard self.applies, partition.awaitedReplicas.isEmpty, !members.isEmpty, members.allSatisfy(replicas.contains),
-      isSynced ? isAlone : !self.state.keepsEligible || partition.isMajority(replicas)
+      isSynced ? isAlone : partition.isMajority(replicas)
     else { return false }
     return !self.hasStartingReplica(partition)
   }

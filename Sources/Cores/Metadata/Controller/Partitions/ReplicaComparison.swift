@@ -19,7 +19,8 @@ struct ReplicaComparison {
     self.partition = plan.partition
     self.state = state
     self.mayLead = plan.mayLead
-    self.ends = plan.assignedReplicas.filter(plan.mayLead).compactMap { replica in request.logEnds.first { $0.replica == replica } }
+    let current: [LogEnd] = request.logEnds.filter { $0.brokerEpoch == nil || $0.brokerEpoch == state.image.broker($0.replica)?.epoch }
+    self.ends = plan.assignedReplicas.filter(plan.mayLead).compactMap { replica in current.first { $0.replica == replica } }
   }
 
   /// The unconfirmed replica with the longest log. A majority must have responded, with every unconfirmed replica that runs, and none may

@@ -44,6 +44,8 @@ public struct UncleanElections: Sendable, Equatable {
     public var startOffset: Offset = .zero
     /// The partition's, as far as its broker has read the metadata.
     public var knownLeaderEpoch: LeaderEpoch?
+    /// Of the process that responded. The next one may have lost these records.
+    public var brokerEpoch: BrokerEpoch?
     /// A sync of the log has begun, and has not ended.
     public var isSyncing: Bool = false
     public init(

@@ -5,6 +5,7 @@ import time
 import pytest
 
 from changing_cluster import happens_within
+from compacted_backups import outage
 from single_requests import TOPIC
 
 FIRST = [f"first-{number}:" + "a" * 1_500 for number in range(30)]
@@ -112,3 +113,35 @@ def test_tiering_is_replaced_by_compaction_before_the_leader_deletes_the_remote_
 
     # A failing backup can delay compaction for some seconds.
     assert not happens_within(20, is_revived)
+
+
+def test_a_late_leader_withdraws_uploads_that_the_followers_rely_on_again(cluster):
+    write_singly(cluster, FIRST)
+    cluster.wait_for_backup(28)
+    cluster.configure("remote.log.manager.copy.max.bytes.per.second=100")
+    (manifest,) = cluster.store.rglob("manifest")
+    before = manifest.read_bytes()
+    with outage(cluster):
+        alter(cluster, OFF)
+        cluster.wait_for_heartbeats()
+        cluster.hold_heartbeats(1)
+        cluster.delay_metadata(1)
+        cluster.pause(1)
+        # It stays paused when the outage ends.
+        leader = cluster.nodes.pop(1)
+    cluster.nodes = {1: leader, **cluster.nodes}
+    alter(cluster, {"remote.storage.enable": "true", "remote.log.delete.on.disable": "false", "local.retention.bytes": 5_000})
+    cluster.wait_for(lambda: local_start(cluster, 2) > 20, "local retention")
+    cluster.resume(1)
+    cluster.wait_for(lambda: manifest.read_bytes() != before, "the leader writes the manifest")
+    happens_within(1, lambda: len(manifest.read_bytes()) < len(before) / 2)
+
+    cluster.reassign(1, 2)
+    cluster.wait_for_isr(1, 2)
+    cluster.deliver_metadata()
+    cluster.release_heartbeats()
+    happens_within(3, lambda: not any(cluster.store.rglob("*.log*")))
+    cluster.reassign(2)
+    cluster.wait_for_isr(2)
+    assert any(cluster.store.rglob(f"{10:020}*"))
+    cluster.expect_records(FIRST)

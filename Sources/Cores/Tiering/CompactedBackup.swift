@@ -59,7 +59,7 @@ struct CompactedBackup: Sendable {
   private func deletion(_ stored: RemoteManifest, _ log: LocalLog) -> Step? {
     var next: RemoteManifest = stored
     next.advanceStart(to: log.lineage.start)
-    return self.needsWholeLog || stored.isEmpty || next == stored ? nil : .commit(next)
+    return stored.matchingEnd(of: log.lineage) < stored.endOffset || stored.isEmpty || next == stored ? nil : .commit(next)
   }
 
   private mutating func begin(_ stored: RemoteManifest, _ log: LocalLog, dueEnd: Offset) {

@@ -36,6 +36,8 @@ public struct RemoteManifest: Hashable, Sendable {
   public var removedTombstonesEnd: Offset = .zero
   /// Its records below this offset may have replaced earlier values of their keys.
   public var compactedEnd: Offset = .zero
+  /// Tiering was turned off, and the leader is about to empty it. No replica drops local records for it, even if tiering is on again.
+  public var isWithdrawn: Bool = false
   /// See `PrefixGeneration`.
   public var generation: Int64 = 0
   /// Set if `UploadCheck` has found other records than the local ones from here on. It is not stored.

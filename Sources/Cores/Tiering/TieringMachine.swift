@@ -84,9 +84,8 @@ public struct TieringMachine: Sendable {
   private var localStartAtLoad: Offset = .zero
   private var generation: Int64 = 0
   private var unconfirmedStart: (localStart: Offset, at: Instant)?
-  /// The manifest that this leader empties because tiering was turned off, and when its last request ended. Its objects stay until the
-  /// config is confirmed after that.
-  private var withdrawn: (manifest: RemoteManifest, epoch: LeaderEpoch, at: Instant)?
+  /// When the revision of `manifest` was first read or written.
+  private var manifestAt: Instant = .origin
   private var wantsLoad: Bool = false
   /// With the leader epoch in which it was made.
   private var pending: (request: Request, epoch: LeaderEpoch?)?
@@ -132,15 +131,15 @@ public struct TieringMachine: Sendable {
   public mutating func handle(_ input: Input, _ current: LocalLog, mayWrite: Bool, now: Instant, into effects: inout [Effect]) {
     var log: LocalLog = current
     if log.generation != PrefixGeneration.unclaimed { self.generation = log.generation }
+    let revision: UploadID? = self.manifest?.revision
     switch input {
     case .tick: self.tick(&log, now, &effects)
     case .retry: self.isBackingOff = false
     case .changed: break
     case .manifestWanted: self.wantsLoad = true
-    case .loaded, .compared, .uploaded, .foundProducers, .audited, .listed, .done, .failed:
-      self.withdrawn?.at = now
-      self.conclude(input, log, &effects)
+    case .loaded, .compared, .uploaded, .foundProducers, .audited, .listed, .done, .failed: self.conclude(input, log, &effects)
     }
+    if self.manifest?.revision != revision { self.manifestAt = now }
     self.noteConfigChange(log)
     let uploadedEnd: Offset = self.uploadedEnd(log)
     self.schedule?.noteUploaded(upTo: uploadedEnd, log)
@@ -204,7 +203,10 @@ public struct TieringMachine: Sendable {
     return hasSkipped || stored.trustedEnd != nil || stored.generation < log.generation
   }
 
-  private func deletableEnd(_ log: LocalLog) -> Offset { min(self.uploadedEnd(log), max(log.lineage.localStart, self.check.confirmedEnd)) }
+  private func deletableEnd(_ log: LocalLog) -> Offset {
+    if self.manifest?.isWithdrawn == true { return log.lineage.localStart }
+    return min(self.uploadedEnd(log), max(log.lineage.localStart, self.check.confirmedEnd))
+  }
 
   private func uploadedEnd(_ log: LocalLog) -> Offset { self.manifest?.usableEnd(for: log.lineage) ?? log.lineage.localStart }
 
@@ -237,18 +239,6 @@ public struct TieringMachine: Sendable {
     // The topic may have stopped being backed up during the download.
     let isOnlyReading: Bool = log.isPartial && log.config.uploads == nil
     if log.role == .resuming(epoch) { return mayWrite || isOnlyReading ? self.resume(stored, log, epoch) : nil }
-    if let (old, oldEpoch, time) = self.withdrawn, oldEpoch == epoch, stored.isEmpty {
-      guard mayWrite else { return nil }
-      var kept: RemoteManifest = old
-      kept.advanceStart(to: log.lineage.start)
-      // Replicas may have dropped their copies since tiering was turned on again.
-      if !log.config.deletesRemoteLog, !kept.isEmpty {
-        self.garbage = []
-        return self.commit(kept, epoch)
-      }
-      guard kept.isEmpty || log.configOffset != nil && log.configConfirmedAt > time else { return nil }
-    }
-    self.withdrawn = nil
     if mayWrite, let wanted = stored.setAsideIfUnrelated(to: log) { return self.commit(wanted, epoch) }
     if self.uploadsInPasses(log) { return mayWrite && !self.mutant.is(.skipsCompactedBackup) ? self.backUp(stored, log, epoch) : nil }
 
@@ -258,7 +248,6 @@ public struct TieringMachine: Sendable {
     let schedule: UploadSchedule? = self.schedule?.epoch == epoch ? self.schedule : nil
     let due: [Range<Offset>] = schedule?.ranges(from: wanted.endOffset, upTo: stableEnd, log, countMax: Self.uploadCountMax) ?? []
     guard mayWrite, self.isStored || !due.isEmpty || !log.config.deletesRemoteLog && wanted != stored else { return nil }
-    if log.config.deletesRemoteLog, !stored.isEmpty { self.withdrawn = (stored, epoch, .distantFuture) }
     if !self.hasClaimed || wanted != stored { return self.commit(wanted, epoch) }
     if due.isEmpty || !self.hasCleanupFailed || self.audit != nil, let cleanup = self.cleanup(of: stored) { return cleanup }
     return due.isEmpty ? nil : .upload(due.map { RemoteSegment(id: self.newID(epoch), offsets: $0) }, epochs: log.lineage.epochs)
@@ -313,9 +302,12 @@ public struct TieringMachine: Sendable {
   private func reconciled(_ stored: RemoteManifest, _ log: inout LocalLog, _ effects: inout [Effect]) throws(TieringFault) -> RemoteManifest
   {
     var wanted: RemoteManifest = stored
-    wanted.trustedEnd = nil
+    (wanted.trustedEnd, wanted.isWithdrawn) = (nil, false)
     if log.config.deletesRemoteLog {
       Self.advanceStart(of: &log, to: log.lineage.localStart, &effects)
+      // If tiering is on again, replicas may have dropped their copies until the mark was stored. A heartbeat after that rules it out.
+      wanted.isWithdrawn = !stored.isEmpty && !(stored.isWithdrawn && log.configConfirmedAt > self.manifestAt)
+      if wanted.isWithdrawn { return wanted }
       if !stored.isEmpty { wanted.startOffset = log.lineage.start }
       wanted.producers = nil
       (wanted.pages, wanted.recent, wanted.diverged, wanted.epochs) = ([], [], [], LeaderEpochCache())

@@ -97,7 +97,9 @@ public final class RemotePartition: Sendable {
     let known: Published = self.published.withLock { $0 }
     if let configOffset, configOffset != known.configOffset { return log.start }
     // The prefix may yet go to another cluster from the same disks.
-    guard let generation = self.catalog.generation, let manifest = known.manifest, manifest.generation >= generation else {
+    guard let generation = self.catalog.generation, let manifest = known.manifest, manifest.generation >= generation,
+      !manifest.isWithdrawn
+    else {
       return log.start
     }
     return min(manifest.usableEnd(for: log), max(log.localStart, known.check.confirmedEnd))

@@ -80,9 +80,11 @@ private struct Record {
     func objectCount() -> Int { store.names.count { RemoteSegment.baseOffset(objectName: $0) != nil } }
     (leader.log.config.tiering, leader.log.config.deletesRemoteLog, leader.log.configConfirmedAt) = (nil, true, .origin)
     for _ in 0..<3 { leader.tick(&store) }
-    #expect(store.manifest?.isEmpty == true && objectCount() == 3)
+    #expect(store.manifest?.isWithdrawn == true && objectCount() == 3)
+    leader.log.role = .leader(LeaderEpoch(1))
     if isTurnedOnAgain { leader.log.config = tiered } else { leader.log.configConfirmedAt = .distantFuture }
     for _ in 0..<3 { leader.tick(&store) }
+    #expect(store.manifest?.isWithdrawn == false)
     #expect(store.manifest?.segments.map(\.id) == (isTurnedOnAgain ? uploads : []) && objectCount() == (isTurnedOnAgain ? 3 : 0))
   }
 }

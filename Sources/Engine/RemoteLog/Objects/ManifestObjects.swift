@@ -143,7 +143,8 @@ public struct ManifestObjects: Sendable {
       segments: manifest.recent.map { entry($0, isDiverged: false) } + manifest.diverged.map { entry($0, isDiverged: true) },
       sources: manifest.sources, producers: ByteBuffer(bytes: manifest.producers.map(ProducerSnapshot.encode) ?? []),
       restoredEnd: manifest.restoredEnd.rawValue, generation: manifest.generation,
-      removedTombstonesEnd: manifest.removedTombstonesEnd.rawValue, compactedEnd: manifest.compactedEnd.rawValue)
+      removedTombstonesEnd: manifest.removedTombstonesEnd.rawValue, compactedEnd: manifest.compactedEnd.rawValue,
+      isWithdrawn: manifest.isWithdrawn)
   }
 
   /// Its pages have no segments yet.
@@ -163,6 +164,7 @@ public struct ManifestObjects: Sendable {
     manifest.restoredEnd = Offset(object.restoredEnd)
     manifest.removedTombstonesEnd = Offset(object.removedTombstonesEnd)
     manifest.compactedEnd = Offset(object.compactedEnd)
+    manifest.isWithdrawn = object.isWithdrawn
     manifest.generation = object.generation
     let sizes: Range<Int64> = 0..<1 << 32
     for entry in object.segments {

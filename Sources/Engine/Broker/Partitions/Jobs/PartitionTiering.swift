@@ -58,8 +58,9 @@ struct PartitionTiering: Sendable {
         config: config, time: expiryTime ?? environment.wallClock())
       log.uploadTime = self.partition.timestamp
       (log.inheritedEnd, log.isCopy) = (state.tiering.inheritedEnd, state.settings.isReadOnly)
-      log.configOffset = self.partition.surroundings.lease.currentConfigOffset(environment)
+      // In this order, so that a heartbeat in between confirms nothing that this replica lacks.
       log.configConfirmedAt = self.partition.surroundings.lease.confirmedAt
+      log.configOffset = self.partition.surroundings.lease.currentConfigOffset(environment)
       log.restoreSource = state.log.config.restoreSource(of: self.partition.key.partition)
       log.truncationOffset = state.log.isTiered ? state.settings.mirroring?.truncationOffsets[self.partition.key.partition] : nil
       log.fault = failure.map { TieringFault(.localDisk, "uploads or retention wait for a local file: \($0)") }

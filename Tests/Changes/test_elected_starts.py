@@ -1,9 +1,13 @@
 """Deleted records stay deleted when a comparison elects a replica that missed DeleteRecords, and that one crashes."""
 
+import threading
+
 import pytest
 
 import single_requests as requests
 from changing_cluster import NEW, OLD, WITHOUT_SYNCS, happens_within
+
+ALTER_PARTITION = 56
 
 pytestmark = pytest.mark.long
 
@@ -57,3 +61,28 @@ def test_a_missing_log_that_is_put_back(brokers, tmp_path):
     away.rename(log)
     cluster.restart(3)
     cluster.expect_records((OLD + NEW)[50:])
+
+
+def test_a_new_log_keeps_its_records(brokers, request):
+    cluster, fresh = delete_without_broker_3(brokers, [3]), [f"fresh-{number}:value" for number in range(100)]
+    cluster.restart(3)
+    cluster.delay_metadata(3)
+    cluster.restart(1, 2)
+    assert cluster.wait_for_leader() == 3
+    cluster.kill(3)
+    cluster.deliver_metadata()
+    cluster.replace_disk(3)
+    cluster.restart(3)
+
+    gate = threading.Event()
+    request.addfinalizer(gate.set)
+    cluster.relay.pass_on = lambda frame: (int.from_bytes(frame[4:6]) != ALTER_PARTITION or gate.wait()) and frame
+    cluster.wait_for(lambda: cluster.apus("storage", "give-up", 3, "orders:0", check=False).returncode == 0, "the log is given up")
+    cluster.alter("flush.policy", "fsync")
+    cluster.wait_for_leader()
+    acknowledged = cluster.offer(fresh)
+    cluster.kill(3)
+    cluster.relay.pass_on = lambda frame: frame
+    cluster.restart(3)
+    cluster.write(NEW)
+    cluster.expect_records(acknowledged + NEW)

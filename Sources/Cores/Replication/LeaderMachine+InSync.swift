@@ -196,9 +196,8 @@ extension LeaderMachine {
   mutating func reportRecovery(into effects: inout [Effect]) {
     // Below the minimum, the high watermark stays where it is.
     let isDurable: Bool = self.log.durableEnd(self.settings.flushPolicy.durability) >= self.epochStartOffset
-    guard self.isUncleanChoice ? isDurable : self.followers.isEmpty && !self.isCatchingUp, self.pending == nil, self.resignation == nil,
-      self.unstoredLogStart == nil
-    else { return }
+    let isDue: Bool = self.isUncleanChoice || self.reusesDeletedOffsets ? isDurable : self.followers.isEmpty && !self.isCatchingUp
+    guard isDue, self.pending == nil, self.resignation == nil, self.unstoredLogStart == nil else { return }
     self.propose({ $0.isInSync }, .recovered, into: &effects)
   }
 

@@ -154,6 +154,8 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
   let isUncleanChoice: Bool
   /// The log start offset from the election, until it is stored. No proposal is made meanwhile, since the controller then forgets it.
   public var unstoredLogStart: Offset?
+  /// The log ends before that offset. A later election would delete new records with it, so none is taken until the recovery is stored.
+  let reusesDeletedOffsets: Bool
   var announcedEpoch: PartitionEpoch = PartitionEpoch(-1)
   var eligibleReplicas: [NodeID]
   /// A deletion up to here may have been acknowledged, so a replica joins the ISR only with this log start offset.
@@ -189,6 +191,7 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     self.log = log
     self.epochStartOffset = log.logEndOffset
     (self.isRecovering, self.isUncleanChoice) = (registration.isRecovering, registration.isUncleanChoice)
+    self.reusesDeletedOffsets = log.logEndOffset < registration.electedLogStart
     self.eligibleReplicas = registration.eligibleLeaderReplicas
     self.deletedEnd = log.logStartOffset
     self.assignedReplicas = registration.assignedReplicas

@@ -84,11 +84,7 @@ public struct PartitionImage: Sendable, Hashable {
     if let replicas = change.lastKnownEligibleLeaderReplicas { self.lastKnownEligibleLeaderReplicas = replicas }
     if let replicas = change.unconfirmedReplicas { self.unconfirmedReplicas = replicas }
     if let replicas = change.suspectReplicas { self.suspectReplicas = replicas }
-    if let directories = change.directories {
-      // An only replica's missing log is put back or given up. The record repeats the offset if it still applies.
-      if self.directories == [.lostDirectory], directories.count == 1 { self.electedLogStart = change.electedLogStart }
-      self.directories = directories
-    }
+    if let directories = change.directories { self.directories = directories }
     if let state = change.leaderRecoveryState { self.leaderRecoveryState = state }
     if let leader = change.leader {
       // Naming a leader begins a new leader epoch, even if it is the same one.
@@ -99,8 +95,7 @@ public struct PartitionImage: Sendable, Hashable {
         if change.reason == .uncleanElection { (self.uncleanChoiceEpoch, self.isUncleanChoice) = (self.leaderEpoch, true) }
       }
     }
-    if self.leaderRecoveryState == .recovered { self.isUncleanChoice = false }
-    if self.inSyncReplicas.count > 1 { self.electedLogStart = .zero }
+    if self.leaderRecoveryState == .recovered { (self.isUncleanChoice, self.electedLogStart) = (false, .zero) }
     // Kafka's controller and earlier releases do not know this list.
     if !self.suspectReplicas.isEmpty {
       self.suspectReplicas = self.suspectReplicas.filter { self.isReplica($0) && !(self.hasLeader && self.inSyncReplicas.contains($0)) }

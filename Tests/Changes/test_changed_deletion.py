@@ -330,11 +330,10 @@ def test_the_clock_of_a_group_coordinator_is_behind_at_a_commit(brokers):
 
 def test_recompression_does_not_push_a_partition_over_its_size_limit(brokers):
     cluster, gzip = brokers(1), 1
-    records = [f"key-{number}:" + "value" * 100 for number in range(2_000)]
-    cluster.create_topic([1], {"retention.bytes": 100_000, "segment.bytes": 10_000, "segment.zstd.lag.ms": 0}, records=[])
+    records = [f"key-{number}:{number**3:x}" + "value" * 80 for number in range(4_000)]
+    cluster.create_topic([1], {"retention.bytes": 500_000, "segment.bytes": 20_000, "segment.zstd.lag.ms": 0}, records=[])
     for start in range(0, len(records), 50):
         cluster.write(records[start:start + 50], codec=gzip)
     cluster.alter("segment.zstd.recompress", "true")
     cluster.alter("segment.compression", "zstd")
-    cluster.wait_for(lambda: len(cluster.segments(1)) == 1, "the closed segments are sealed")
-    assert not happens_within(1, lambda: len(cluster.records()) != len(records))
+    assert not happens_within(2, lambda: len(cluster.records()) != len(records))

@@ -159,9 +159,9 @@ public struct RegisterBroker: ControllerRequest {
         change.leader = self.nodeID
         change.reason = .uncleanShutdown
         if partition.leaderRecoveryState == .recovering { change.electedLogStart = partition.electedLogStart }
-        // Another broker may have been a replica, and have the records that this one has lost.
+        // Another broker, even an unregistered one, may have been a replica and have the records that this one has lost.
         let isWhole: Bool = self.syncedEpoch == existing.epoch && self.syncs(id.topicID, on: state)
-        if !isWhole, state.image.brokers.count > 1 { change.leaderRecoveryState = .recovering }
+        if !isWhole { change.leaderRecoveryState = .recovering }
         records.append(.partitionChange(id, change))
       }
     }

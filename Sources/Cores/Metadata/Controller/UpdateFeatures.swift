@@ -158,7 +158,7 @@ public struct UpdateFeatures: RetriableRequest {
       // The last known leader left the ELR because it may have lost records. An unconfirmed log still has to be compared.
       let doubted: [NodeID] = eligible.isEmpty ? lastKnown : partition.unconfirmedReplicas
       let suspects: [NodeID] = partition.suspectReplicas + doubted.filter { !partition.suspectReplicas.contains($0) }
-      if partition.inSyncReplicas.isEmpty, partition.assignedReplicas.count > 1, suspects != partition.suspectReplicas {
+      if partition.inSyncReplicas.isEmpty, partition.assignedReplicas.count > 1 || eligible.isEmpty, suspects != partition.suspectReplicas {
         change.suspectReplicas = suspects
       }
       return .partitionChange(id, change)

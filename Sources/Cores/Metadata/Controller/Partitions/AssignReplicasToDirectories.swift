@@ -83,7 +83,7 @@ public struct AssignReplicasToDirectories: ControllerRequest {
     let isPutBack: Bool = former == .lostDirectory && assignment.movedFrom == former
     if plan.partition.assignedReplicas == [self.nodeID] {
       // It leads with whatever it has. A former replica that is added again has to know that records may have been given up.
-      if former == .lostDirectory, !isOffline, !isVouchedFor { plan.leaderRecoveryState = .recovering }
+      if former == .lostDirectory || isReplaced, !isOffline, !isVouchedFor { plan.leaderRecoveryState = .recovering }
     } else if isReplaced, !isVouchedFor {
       (plan.emptiedReplica, plan.isRefill) = (self.nodeID, assignment.isRefill)
       plan.inSyncReplicas.removeAll { $0 == self.nodeID }
@@ -92,11 +92,6 @@ public struct AssignReplicasToDirectories: ControllerRequest {
       plan.uncleanReplica = self.nodeID
       plan.inSyncReplicas.removeAll { $0 == self.nodeID }
     }
-    var change: PartitionChange? = plan.change()
-    if former == .lostDirectory, plan.partition.assignedReplicas == [self.nodeID] {
-      // A new log reuses the deleted offsets.
-      change?.electedLogStart = isPutBack && plan.partition.leaderRecoveryState == .recovering ? plan.partition.electedLogStart : .zero
-    }
-    return change
+    return plan.change()
   }
 }

@@ -158,13 +158,15 @@ REGRESSIONS = [
     (9353703,
      "--nodes 3 --seconds 30 --roles separate --faults all --load varied "
      "--conditions changes,floating-addresses,log-dirs,security,share-groups,tiered-storage"),
+    # These found the first bug of `UNFIXED`, and no longer reach it.
+    (9330465, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,share-groups"),
+    (9344221, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,retention,share-groups"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = [
     # A broker died before it had created a new partition's log, and restarted without one of its volumes. It cannot tell that the log
     # never existed, so it waits for `apus storage give-up` after the volume is back.
-    (9330465, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,share-groups"),
-    (9344221, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,retention,share-groups"),
+    (9500060, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,share-groups"),
 ]
 
 

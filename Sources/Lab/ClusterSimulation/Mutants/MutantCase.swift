@@ -94,7 +94,7 @@
       // A node that came back from a loss of power, and is told to stop while it is cut off and has not opened its logs.
       MutantCase("closesUnchecked", 20..<35, seconds: 60, faults: [.bitFlip, .isolate, .restart, .slowDisk]),
       // Partitions that move away from a node while it opens its logs.
-      MutantCase("actsOnMetadataBackwards", 258..<260, nodes: 5, seconds: 60, faults: [.kill, .reassign, .slowOpening]),
+      MutantCase("actsOnMetadataBackwards", 271..<291, nodes: 5, seconds: 60, faults: [.kill, .reassign, .slowOpening]),
       MutantCase("expiresRecordsEarly", 1..<7, seconds: 25, faults: [], load: .varied, conditions: Conditions([.retention]), quick: true),
       MutantCase(
         "hidesReplicaDirectories", 1..<3, seconds: 20, faults: [], load: .varied, conditions: Conditions([.logDirectories]), quick: true),
@@ -210,7 +210,7 @@
       MutantCase("forgetsAborted", 20..<24, load: .transactions),
       MutantCase("trustsTransactions", 20..<24, load: .transactions),
       MutantCase(
-        "countsMarkersEarly", 309..<349, nodes: 1, seconds: 60, faults: [.powerAtWrite, .power, .slowDisk], load: .transactions),
+        "countsMarkersEarly", 493..<533, nodes: 1, seconds: 60, faults: [.powerAtWrite, .power, .slowDisk], load: .transactions),
       MutantCase("forgetsMarkers", 1..<20, load: .transactions),
       // Groups'.
       MutantCase("countsOpenOffsets", 36..<66, load: .transactions),
@@ -249,7 +249,7 @@
       MutantCase("votesOnlyByOwnConnections", 1..<5, seconds: 20, faults: [], load: .varied, conditions: Conditions([.newAddresses])),
       // Raft's.
       MutantCase("timeoutsDoNotAdapt", 1..<3, seconds: 20, faults: [], conditions: Conditions(syncDelayMilliseconds: 400), quick: true),
-      MutantCase("skipsLogMatching", 20..<24, faults: Self.most),
+      MutantCase("skipsLogMatching", 24..<64, faults: Self.most),
       MutantCase("countsMinority", 20..<24, faults: Self.most, quick: true),
       MutantCase("ignoresLogEnd", 20..<24, faults: Self.most, quick: true),
     ]

@@ -78,6 +78,7 @@ struct ChangeSafetyTests {
     try cluster.restart(3, 2, 1)
     let logs: KeyValuePairs<Int32, KeyValuePairs<Int32, Int64>> = [1: [0: 3], 2: [0: 3], 3: [0: 7]]
     return cluster.compare(logs, syncing: [3]) == -1 && cluster.compare(logs, isForced: true, late: [3]) == -1
+      && cluster.compare([1: [0: 3], 2: [0: 3], 3: [0: 3]], syncing: [1]) == -1
       && cluster.compare(logs, syncing: [1, 2], late: [1, 2]) == 3
   }
 

@@ -55,10 +55,10 @@ public struct UncleanElections: Sendable, Equatable {
       (self.highWatermark, self.committedEpoch) = (highWatermark, committedEpoch)
     }
 
-    /// Whether the replica could lose this log after its election. Unlike a former member, it may not have synced what was committed under
-    /// `fsync`, and may have yet to read that it was removed before it was added again.
+    /// Whether the replica could lose this log after its election. It may not have synced it. Unless it is a former member, it may also
+    /// have yet to read that it was removed before it was added again.
     func isUnsettled(in epoch: LeaderEpoch, formerMembers: [NodeID]) -> Bool {
-      !formerMembers.contains(self.replica) && (self.isSyncing || self.knownLeaderEpoch ?? epoch < epoch)
+      self.isSyncing || (!formerMembers.contains(self.replica) && self.knownLeaderEpoch ?? epoch < epoch)
     }
   }
 

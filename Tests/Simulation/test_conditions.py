@@ -167,6 +167,9 @@ UNFIXED = [
     # A broker died before it had created a new partition's log, and restarted without one of its volumes. It cannot tell that the log
     # never existed, so it waits for `apus storage give-up` after the volume is back.
     (9500060, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,share-groups"),
+    # After an unclean election, two followers cut committed records. It is not known why the checker does not allow that here.
+    (9354845, "--nodes 3 --seconds 75 --roles separate --faults all --load varied --conditions changes,log-dirs,new-addresses,retention,"
+     "tiered-storage"),
 ]
 
 

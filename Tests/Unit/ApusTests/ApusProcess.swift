@@ -12,14 +12,9 @@ final class ApusProcess {
 
   static var isBuilt: Bool { FileManager.default.isExecutableFile(atPath: Self.executable.path) }
 
-  /// - Parameter cpuSeconds: the system kills the process, or a child of it, that uses more CPU time.
-  init(_ arguments: [String], environment: [String: String] = [:], cpuSeconds: Int? = nil) throws {
+  init(_ arguments: [String], environment: [String: String] = [:]) throws {
     self.process.executableURL = Self.executable
     self.process.arguments = arguments
-    if let cpuSeconds {
-      self.process.executableURL = URL(filePath: "/bin/sh")
-      self.process.arguments = ["-c", "ulimit -t \(cpuSeconds) && exec \"$@\"", "sh", Self.executable.path] + arguments
-    }
     self.process.environment = environment
     self.process.standardOutput = self.output
     self.process.standardError = self.errors

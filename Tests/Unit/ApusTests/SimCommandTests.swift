@@ -22,11 +22,10 @@ struct SimCommandTests {
     #expect(end.code == 0 && end.output.hasPrefix("answersBeforeCommit: seed "), "\(end)")
   }
 
-  /// A limit on CPU time stands in for a trap: both end the process with a signal. The first mutant takes much longer than the limit.
   @Test func aCrashNamesTheMutantAndTheSeedAndTheNextMutantRuns() throws {
-    let (slow, next) = ("actsOnMetadataBackwards", "fencedStaysInSync")
-    let end = try ApusProcess(["sim", "mutants", slow, next], cpuSeconds: 1).finish(within: 300)
-    let report = "\(slow): CRASHED with signal \\d+ in seed (\\d+) of .*\\nagain: .* --seed \\1 .*--mutant \(slow)\\n\(next): "
+    let (first, next) = ("actsOnMetadataBackwards", "fencedStaysInSync")
+    let end = try ApusProcess(["sim", "mutants", first, next, "--crash-in", first]).finish(within: 300)
+    let report = "\(first): CRASHED with signal 9 in seed (\\d+) of .*\\nagain: .* --seed \\1 .*--mutant \(first)\\n\(next): seed "
     #expect(try end.code == 1 && end.output.contains(Regex(report)), "\(end)")
   }
 }

@@ -12,11 +12,14 @@
 
     static let seedPrefix: String = "begin "
 
+    /// Unlike a trap, this leaves no core file.
+    static func crash() { kill(getpid(), SIGKILL) }
+
     /// Blocks until the child has ended.
-    static func run(_ mutant: String, json: Bool) throws -> Outcome {
+    static func run(_ mutant: String, json: Bool, crashes: Bool) throws -> Outcome {
       let (child, pipe) = (Process(), Pipe())
       child.executableURL = URL(filePath: SimSweep.executable)
-      child.arguments = ["sim", "mutants", "--worker", mutant] + (json ? ["--json"] : [])
+      child.arguments = ["sim", "mutants", "--worker", mutant] + (json ? ["--json"] : []) + (crashes ? ["--crash-in", mutant] : [])
       child.standardOutput = pipe
       try child.run()
       let lines = String(decoding: try pipe.fileHandleForReading.readToEnd() ?? Data(), as: UTF8.self).components(separatedBy: "\n")

@@ -18,6 +18,8 @@ struct SimMutantsCommand: AsyncParsableCommand {
   @Flag(name: .long, help: "Print one JSON object per mutant, with the violations of the first seed that detects it.") var json = false
   /// For the processes that the command starts: see `MutantWorker`.
   @Flag(name: .long, help: .hidden) var worker: Bool = false
+  /// For tests: the process of this mutant dies as its first seed begins.
+  @Option(name: .long, help: .hidden) var crashIn: String?
 
   func run() async throws {
     #if APUS_MUTANTS
@@ -38,7 +40,10 @@ struct SimMutantsCommand: AsyncParsableCommand {
   #if APUS_MUTANTS
     /// Prints the result, and returns whether a seed detected the mutant.
     private func search(_ mutant: MutantCase) -> Bool {
-      let report = mutant.find { Process.write("\(MutantWorker.seedPrefix)\($0)\n", to: 1) }
+      let report = mutant.find { seed in
+        Process.write("\(MutantWorker.seedPrefix)\(seed)\n", to: 1)
+        if self.crashIn == mutant.mutant { MutantWorker.crash() }
+      }
       let text = report.map { "seed \($0.seed) of \(mutant.seeds): \($0.violations[0])" } ?? "NOT FOUND in seeds \(mutant.seeds)"
       self.show(mutant, text, Self.object(mutant, seed: report?.seed, violations: report?.violations.map { $0.description } ?? []))
       return report != nil
@@ -46,7 +51,7 @@ struct SimMutantsCommand: AsyncParsableCommand {
 
     /// The same in a child process. A crash is no detection, because no checker has reported it.
     private func searchInWorker(_ mutant: MutantCase) throws -> Bool {
-      switch try MutantWorker.run(mutant.mutant, json: self.json) {
+      switch try MutantWorker.run(mutant.mutant, json: self.json, crashes: self.crashIn == mutant.mutant) {
       case .finished(let output, let isFound):
         Process.write(output, to: 1)
         return isFound

@@ -41,6 +41,7 @@ SETTINGS = {
     # Every sync of a record is then a sync of its segment, which `lose_power` relies on.
     "log.wal.bytes": 0,
 }
+COMPACTION_OPTIONS = ["--config=cleanup.policy=compact", "--config=min.compaction.lag.ms=0", "--config=delete.retention.ms=100"]
 
 
 def happens_within(seconds, condition):
@@ -213,11 +214,11 @@ class ChangingCluster(Zones):
             with suppress(FileNotFoundError):
                 return b"".join(segment.read_bytes() for segment in self.segments(number, topic))
 
-    def unsynced_segments(self, number):
+    def unsynced_segments(self, number, topic=TOPIC):
         """The segments that have grown since their last sync, with the size that is durable."""
         trace = Path(self.nodes[number].environment["SYNC_TRACE"]).read_text()
         synced = {path: int(size) for size, _, path in (line.partition(" ") for line in trace.splitlines())}
-        sizes = {segment: synced.get(str(segment.resolve()), 0) for segment in self.segments(number)}
+        sizes = {segment: synced.get(str(segment.resolve()), 0) for segment in self.segments(number, topic)}
         return {segment: size for segment, size in sizes.items() if size < segment.stat().st_size}
 
     def wait_for_syncs(self, *numbers):

@@ -12,6 +12,7 @@ from Harness.raw import Connection
 
 TOPIC = "orders"
 GROUP, TRANSACTION = 0, 1
+BROKER_RESOURCE = 4
 TOPIC_RESOURCE = 2
 TIMEOUT_MS = 30_000
 # kafka-python has other names for these.
@@ -55,6 +56,12 @@ def delete_topic(node):
 
 def set_config(node, key, value):
     request = admin.IncrementalAlterConfigsRequest[0](resources=[(TOPIC_RESOURCE, TOPIC, [(key, 0, str(value))])])
+    return error(call(node, request).responses[0].error_code)
+
+
+def set_own_config(node, number, key, value):
+    """Of the broker with this number only."""
+    request = admin.IncrementalAlterConfigsRequest[0](resources=[(BROKER_RESOURCE, str(number), [(key, 0, str(value))])])
     return error(call(node, request).responses[0].error_code)
 
 

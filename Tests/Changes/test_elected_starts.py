@@ -86,3 +86,30 @@ def test_a_new_log_keeps_its_records(brokers, request):
     cluster.restart(3)
     cluster.write(NEW)
     cluster.expect_records(acknowledged + NEW)
+
+
+@pytest.mark.parametrize("deleted", [0, 50])
+def test_a_longer_suspect_dies_after_the_election(brokers, deleted):
+    """The synced replica stays eligible. It is elected itself if the suspect has missed a deletion."""
+    cluster = brokers(4)
+    cluster.create_topic([1, 2, 3], {"flush.policy": "os", "min.insync.replicas": 2})
+    cluster.stop(3)
+    cluster.lose_leader_with(NEW)
+    cluster.alter("flush.policy", "fsync")
+    unsynced = cluster.nodes[2].data / "apus-unsynced-topics"
+    cluster.wait_for(lambda: not unsynced.read_text(), "broker 2 has synced its records")
+    cluster.pause(2)
+    cluster.restart(1)
+    cluster.kill(1)
+    cluster.resume(2)
+    if deleted:
+        cluster.wait_for(lambda: requests.delete_records(cluster.nodes[2], deleted, 2_000) is None, "the deletion")
+    cluster.kill(2)
+    cluster.restart(1)
+    cluster.delay_metadata(1)
+    cluster.restart(2, 3)
+    assert cluster.wait_for_leader() == (2 if deleted else 1)
+    cluster.kill(1)
+    cluster.deliver_metadata()
+    cluster.wait_for_isr(2, 3)
+    cluster.expect_records(OLD[deleted:], ignored=NEW)

@@ -4,6 +4,8 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 import single_requests as requests
 from changing_cluster import NEW, OLD, SMALL_SEGMENTS
 from compacted_backups import random_padding, stored_values, write_padding
@@ -50,8 +52,9 @@ def test_a_key_keeps_a_value_when_its_synced_one_was_compacted_away(brokers):
     assert "key:os" in cluster.records()
 
 
-def test_a_distant_follower_joins_under_steady_writes(brokers, request):
-    cluster = brokers(3)
+@pytest.mark.parametrize("has_transactions", [False, True])
+def test_a_distant_follower_joins_under_steady_writes(brokers, request, has_transactions):
+    cluster = brokers(3, {"transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1})
     cluster.stop(1)
     relay = FrameRelay(cluster.nodes[1].address, FETCH, lambda response: time.sleep(0.1) or response)
     request.addfinalizer(relay.server_close)
@@ -59,11 +62,16 @@ def test_a_distant_follower_joins_under_steady_writes(brokers, request):
     cluster.restart(1)
     cluster.create_topic([1, 2], {"flush.policy": "os"})
     cluster.stop(2)
+    transaction = requests.Transaction(cluster) if has_transactions else None
     is_done = threading.Event()
 
     def write():
         while not is_done.wait(0.005):
-            assert requests.produce(cluster.nodes[1], NEW) is None
+            if transaction:
+                transaction.write(NEW)
+                transaction.end(commit=True)
+            else:
+                assert requests.produce(cluster.nodes[1], NEW) is None
 
     with ThreadPoolExecutor() as pool:
         writer = pool.submit(write)

@@ -1,5 +1,7 @@
 """A comparison elects no replica that can still lose the log that it reported."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
 import single_requests as requests
@@ -20,6 +22,39 @@ def test_a_replica_that_has_yet_to_read_its_removal(brokers):
     cluster.restart(3)
     cluster.wait_for_isr(1, 2, 3)
     cluster.expect_records(OLD, ignored=NEW)
+
+
+def test_a_suspect_does_not_outrank_what_a_leader_with_its_own_minimum_commits(brokers):
+    cluster = brokers(4)
+    cluster.configure("min.insync.replicas=2")
+    cluster.create_topic([1, 2, 3], {"flush.policy": "os"})
+    cluster.stop(3)
+    cluster.pause(2)
+    cluster.wait_for_heartbeats(1)
+    assert requests.produce(cluster.nodes[1], NEW, timeout_ms=300, transaction=requests.IDEMPOTENT) == "REQUEST_TIMED_OUT"
+    with ThreadPoolExecutor() as pool:
+        stopped = pool.submit(cluster.nodes[1].stop)
+        cluster.wait_for(lambda: cluster.leader_id() == 2, "broker 2 leads")
+        cluster.pause(1)
+        cluster.resume(2)
+        cluster.wait_for_isr(2)
+        cluster.write([f"uncommitted-{number}:value" for number in range(len(NEW))], acks=1)
+        cluster.kill(2)
+        cluster.resume(1)
+        assert stopped.result() == 0
+    cluster.wait_until_fenced(1)
+    cluster.restart(2)
+    cluster.stop(2)
+    cluster.restart(1)
+    assert cluster.wait_for_leader() == 1
+
+    cluster.turn_off_elr()
+    assert requests.set_own_config(cluster.nodes[1], 1, "min.insync.replicas", 1) is None
+    cluster.write(NEW, transaction=requests.IDEMPOTENT)
+    cluster.kill(1)
+    cluster.restart(2, 3, 1)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.expect_records(OLD + NEW)
 
 
 @pytest.mark.long

@@ -14,6 +14,7 @@
  *   SUSPECT_IS_UNCONFIRMED   A replica that may have lost committed records stays in the ELR.
  *   TRUSTS_OLD_COMMITS       A replica wins for a committed record that an earlier election gave up.
  *   IGNORES_WITNESSES        An unconfirmed member wins, although a replica knows of a committed record that it lacks.
+ *   CUTS_LONGER_SUSPECT      An unconfirmed member wins, although a suspect's log extends its log.
  *   GUESSES_BETWEEN_FORKS    Of two diverging logs that both extend the best former member's, the higher one wins.
  *   WITNESS_BY_OFFSET        The same, and a log counts as having a committed record if its end and its epoch are high enough.
  */
@@ -32,7 +33,7 @@
 #define ELR 1
 #endif
 #ifndef OLD_COPY
-#define OLD_COPY 0      /* 1: the policy is fsync, and one disk may lose synced records */
+#define OLD_COPY 0      /* 1: the policy is fsync, and one disk may lose synced records; 2: the same under either policy */
 #endif
 
 #define N 3
@@ -87,6 +88,7 @@ inline elect(n, mayLose) {
     if
     :: shared(logs[i], committed) > kept ->
        forbid(cutsFormerMember, !hasOldCopy && has(formerMembers, i));
+       forbid(cutsFormerMember, has(running & suspects, i) && has(unconfirmed, n) && extends(logs[i], logs[n]));
        forbid(cutsKnownRecord, has(running, i) && knowsOfCommit(i) && shared(known[i], committed) > kept);
        forbid(cutsRunningReplica, !hasOldCopy && has(running, i))
     :: else
@@ -154,6 +156,17 @@ inline compareUnconfirmed() {
 #endif
 }
 
+inline preferLongerSuspect() {
+  base = logs[best];
+  contenders = 0;
+  for (i : 0 .. N - 1) {
+    if :: has(running & suspects, i) && logs[i] != base && extends(logs[i], base) -> contenders = contenders | only(i) :: else fi
+  };
+#ifndef CUTS_LONGER_SUSPECT
+  if :: contenders -> findBest(contenders) :: else fi
+#endif
+}
+
 inline compareSuspects() {
 #if defined(HIGHEST_OF_ALL)
   findBest(running)
@@ -182,6 +195,7 @@ end:
        needsComparison ->
        best = NOBODY; isLossy = false;
        if :: hasMajority -> compareUnconfirmed() :: else fi;
+       if :: best != NOBODY -> preferLongerSuspect() :: else fi;
        if :: best == NOBODY && haveReturned && hasMajority -> isLossy = true; compareSuspects() :: else fi;
 #ifdef LAST_LEADER_UNCOMPARED
        if :: (lastLeader & running) && isSubset(elr, lastLeader) -> isLossy = true; findBest(lastLeader) :: else fi;
@@ -247,7 +261,7 @@ end:
   /* A return after an unclean stop. Under fsync, the broker loses only records that it has not reported. */
   :: atomic {
        !has(running, me) ->
-       if :: !OLD_COPY -> isSuspect = true :: ELR fi;
+       if :: OLD_COPY != 1 -> isSuspect = true :: ELR fi;
        do
        :: d_step { logs[me] && (isSuspect || !extends(committed, logs[me])) -> cutLastRecord() }
        :: d_step { OLD_COPY && !hasOldCopy && logs[me] -> hasOldCopy = true; cutLastRecord() }

@@ -97,7 +97,7 @@ extension BrokerLifecycleTests {
       #expect(throws: ApiError.self) { try elect(other(3, 99, 99)) }
       return
     }
-    #expect(try elect(other(3, 110, 100)) == NodeID(2))
+    #expect(try elect(other(3, 100, 100)) == NodeID(2))
     let partition = try #require(harness.image.partition(id))
     #expect(partition.reason == .logsCompared && partition.leaderRecoveryState == .recovered && partition.unconfirmedReplicas == [])
     #expect(partition.inSyncReplicas == nodes(2) && partition.eligibleLeaderReplicas == nodes(1))

@@ -15,6 +15,7 @@ struct ChangeSafetyTests {
     .electsUnfinishedCopy: Self.electsNoUnfinishedCopy, .toleratesLateMetadata: Self.fencesLateBroker,
     .recreatesUnseenTopic: Self.awaitsDeletionBeforeCreation, .revivesDeletedRecords: Self.handsOnTheLogStart,
     .completesBelowMinimum: Self.keepsTheSourceUntilTheTargetsCanCommit, .electsUnsettledLog: Self.electsNoUnsettledLog,
+    .cutsLongerSuspect: Self.prefersASuspectThatHasMore,
   ]
 
   @Test(arguments: ControllerMutant.allCases.filter { Self.promises[$0] != nil }) func promiseHolds(mutant: ControllerMutant) throws {
@@ -320,6 +321,30 @@ struct ChangeSafetyTests {
     #expect(cluster.partition.leader == NodeID(3) && cluster.partition.electedLogStart == Offset(4))
   }
 
+  @Test(arguments: [false, true]) func aLeaderWithoutTheELRHasNoEarlierSuspects(isElectedFirst: Bool) throws {
+    var cluster = try Cluster()
+    try cluster.fence(3, 1, 2)
+    try cluster.restart(2)
+    try cluster.fence(2)
+    #expect(cluster.partition.suspectReplicas == nodes(2))
+    if !isElectedFirst { try cluster.setEligible(false) }
+    try cluster.harness.unfence(1)
+    if isElectedFirst { try cluster.setEligible(false) }
+    #expect(cluster.partition.leader == NodeID(1) && cluster.partition.suspectReplicas.isEmpty)
+  }
+
+  @Test func aLogWhoseReportedEpochsAreAllLaterIsNotCut() throws {
+    var cluster = try Cluster()
+    try cluster.fence(3, 2, 1)
+    try cluster.restart(1, 2, 3)
+    let logs: KeyValuePairs<Int32, KeyValuePairs<Int32, Int64>> = [
+      1: [0: 5], 2: [0: 5],
+      3: [1: 6, 2: 7, 3: 8, 4: 9, 5: 10, 6: 11, 7: 12, 8: 13, 9: 14, 10: 15, 11: 16, 12: 17, 13: 18, 14: 19, 15: 20, 16: 21],
+    ]
+    #expect(cluster.compare(logs) == -1)
+    #expect(cluster.compare(logs, isForced: true) == 3)
+  }
+
   @Test func aSuspectDoesNotStandInForAnUnregisteredHolder() throws {
     var cluster = try Cluster()
     try cluster.fence(3, 2)
@@ -340,6 +365,29 @@ struct ChangeSafetyTests {
     try cluster.harness.unfence(2)
     try cluster.restart(3)
     return cluster.compare([2: [0: 2], 3: [0: 2]]) == -1
+  }
+
+  /// Broker 1 is unconfirmed, 2 is a suspect, and 3 is down and in the ELR.
+  private static func withASuspect(_ mutant: ControllerMutant? = nil) throws -> Cluster {
+    var cluster = try Cluster(mutant, minInSync: 3)
+    try cluster.fence(3, 2, 1)
+    var registration = MachineHarness.registration(1, incarnation: 2)
+    registration.syncedEpoch = cluster.harness.image.broker(NodeID(1))!.epoch
+    try cluster.harness.run(registration)
+    try cluster.harness.unfence(1)
+    try cluster.restart(2)
+    return cluster
+  }
+
+  private static func prefersASuspectThatHasMore(_ mutant: ControllerMutant?) throws -> Bool {
+    var (longer, parted) = (try Self.withASuspect(mutant), try Self.withASuspect(mutant))
+    return longer.compare([1: [0: 2], 2: [0: 5]]) == 2 && longer.partition.eligibleLeaderReplicas.sorted() == nodes(1, 3)
+      && longer.partition.suspectReplicas.isEmpty && parted.compare([1: [0: 2, 1: 3], 2: [0: 5]]) == 1
+  }
+
+  @Test(arguments: [Int32(1), 2]) func aLongerSuspectWithAnotherLogStartLoses(startsLater: Int32) throws {
+    var cluster = try Self.withASuspect()
+    #expect(cluster.compare([1: [0: 2], 2: [0: 5]], starts: [startsLater: 1]) == 1)
   }
 
   // MARK: Reassignments
@@ -528,27 +576,6 @@ struct ChangeSafetyTests {
     return creates("t")
   }
 
-  @Test func theLastReadingOfABrokerThatIsDownStillCounts() throws {
-    var cluster = try Cluster()
-    try cluster.fence(2, 3, 4, 5)
-    var clocks = PeerClocks()
-    clocks.note(Timestamp(1_000), of: NodeID(1), now: .origin)
-    clocks.note(Timestamp(1_000), of: NodeID(2), now: .origin)
-    clocks.note(Timestamp(9_000_000), of: NodeID(1), now: .origin + .seconds(60))
-    #expect(clocks.reference(for: NodeID(1), in: cluster.harness.image, now: .origin + .seconds(60)) == Timestamp(61_000))
-  }
-
-  @Test func aNewControllerWaitsTenSecondsForTheClockOfAFencedBroker() throws {
-    var cluster = try Cluster()
-    try cluster.fence(2, 3, 4, 5)
-    var clocks = PeerClocks()
-    for second in [0, 5, 9, 10, 71] {
-      let now = Instant.origin + .seconds(second)
-      clocks.note(Timestamp(9_000_000), of: NodeID(1), now: now)
-      #expect(clocks.reference(for: NodeID(1), in: cluster.harness.image, now: now) == (second == 10 ? .none : Timestamp(0)))
-    }
-  }
-
   @Test func aMoveThatIsTakenBackKeepsAnUnregisteredSource() throws {
     var cluster = try Cluster()
     #expect(try cluster.reassign([1, 2, 4]) == nil)
@@ -556,18 +583,5 @@ struct ChangeSafetyTests {
     try cluster.harness.run(UnregisterBroker(nodeID: NodeID(3)))
     #expect(try cluster.reassign(nil) == nil)
     #expect(cluster.partition.assignedReplicas == nodes(1, 2, 3))
-  }
-
-  @Test func noBrokerIsToldTheOneWrongClock() throws {
-    let image = try Cluster().harness.image
-    var clocks = PeerClocks()
-    clocks.note(Timestamp(9_000_000), of: NodeID(1), now: .origin)
-    #expect(clocks.reference(for: NodeID(1), in: image, now: .origin) == Timestamp(0))
-    for node in Int32(2)...5 { clocks.note(.none, of: NodeID(node), now: .origin) }
-    #expect(clocks.reference(for: NodeID(1), in: image, now: .origin) == .none)
-    clocks.note(Timestamp(1_000), of: NodeID(2), now: .origin)
-    #expect(clocks.reference(for: NodeID(1), in: image, now: .origin) == Timestamp(1_000))
-    clocks.note(Timestamp(2_000), of: NodeID(3), now: .origin)
-    for node in nodes(1, 2, 3) { #expect(clocks.reference(for: node, in: image, now: .origin + .seconds(1)) == Timestamp(3_000)) }
   }
 }

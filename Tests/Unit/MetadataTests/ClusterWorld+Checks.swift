@@ -114,7 +114,8 @@ extension ClusterWorld {
     }
     // The request that completes a move may bring its new leader into the ISR.
     let isIn = before.inSyncReplicas.contains(leader) || before.eligibleLeaderReplicas.contains(leader)
-    if !isIn && transition.reason != .reassignmentCompleted {
+    let isCompared = transition.reason == .logsCompared && before.suspectReplicas.contains(leader)
+    if !isIn && !isCompared && transition.reason != .reassignmentCompleted {
       self.fail("\(id): \(leader) was elected from outside the ISR and the ELR: \(transition)")
     }
     // A dead process that is not known to be dead may be elected; it never serves, and comes back without proof.

@@ -55,6 +55,7 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case revertDropsCopies
   case electsUnfinishedCopy
   case electsUnsettledLog
+  case cutsLongerSuspect
   case completesBelowMinimum
   case revivesDeletedRecords
   case toleratesLateMetadata

@@ -161,6 +161,8 @@ public struct UpdateFeatures: RetriableRequest {
       if partition.inSyncReplicas.isEmpty, partition.assignedReplicas.count > 1 || eligible.isEmpty, suspects != partition.suspectReplicas {
         change.suspectReplicas = suspects
       }
+      // Its leader may get a lower minimum from now on, and commit without the controller's knowledge.
+      if partition.hasLeader, !partition.suspectReplicas.isEmpty { change.suspectReplicas = [] }
       return .partitionChange(id, change)
     }
   }

@@ -259,8 +259,9 @@ public final class KafkaAdmin: Sendable {
             let unstored: String =
               "\(partition): a replica that is down or behind has not stored the new start offset. The records are hidden, but can "
               + "reappear. Repeat the deletion when all replicas are in sync"
-            failures[partition] = KafkaError(
-              answer.errorCode, answer.errorCode == .requestTimedOut ? unstored : nil, about: "\(partition)", needs: .delete)
+            let refused: String = "\(partition): the topic's cleanup.policy does not include delete, or it is a mirror's read-only copy"
+            let causes: [ErrorCode: String] = [.requestTimedOut: unstored, .policyViolation: refused]
+            failures[partition] = KafkaError(answer.errorCode, causes[answer.errorCode], about: "\(partition)", needs: .delete)
           }
         }
       }

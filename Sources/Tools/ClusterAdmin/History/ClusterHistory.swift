@@ -70,6 +70,10 @@ package struct ClusterHistory {
   private(set) var topicIDs: [String: KafkaUUID] = [:]
   /// The topics' own, by name.
   package private(set) var topicConfigs: [String: [String: String]] = [:]
+  /// The dynamic ones, by broker ID. The cluster's defaults have an empty ID.
+  package private(set) var brokerConfigs: [String: [String: String]] = [:]
+  private var mirroredTopics: [KafkaUUID: MirroredTopic] = [:]
+  private var registeredControllers: Set<NodeID> = []
   private(set) var brokers: [NodeID: Broker] = [:]
   private var restrictions: [NodeID: LeaderRestriction] = [:]
   /// The last controller that the log names, and its epoch.
@@ -84,6 +88,19 @@ package struct ClusterHistory {
   private static let batchByteCountMax = 128 << 20
 
   package init() {}
+
+  /// Whether it shows a cluster of one node, whose metadata cannot change while that node is stopped.
+  package var isOfSingleNode: Bool {
+    self.brokers.count == 1 && self.registeredControllers.union([self.controller?.node].compactMap { $0 }).isSubset(of: self.brokers.keys)
+  }
+
+  package func hasTopic(_ name: String) -> Bool { self.topicIDs[name] != nil }
+
+  /// Whether it is a mirror's copy with records that its source lacks.
+  package func hasDiverged(_ name: TopicPartition) -> Bool {
+    guard let topic = self.topicIDs[name.topic].flatMap({ self.mirroredTopics[$0] }), topic.state == .copying else { return false }
+    return topic[name.partition].divergingOffset != nil
+  }
 
   func partition(_ topic: String, _ partition: PartitionID) -> Partition? {
     self.topicIDs[topic].flatMap { self.topics[$0]?.partitions[partition] }
@@ -148,7 +165,7 @@ package struct ClusterHistory {
       return .topicCreated(name: name, id: id)
     case .removeTopic(let id):
       guard let topic = self.topics.removeValue(forKey: id) else { return nil }
-      self.topicConfigs[topic.name] = nil
+      (self.topicConfigs[topic.name], self.mirroredTopics[id]) = (nil, nil)
       if self.topicIDs[topic.name] == id { self.topicIDs[topic.name] = nil }
       return .topicRemoved(name: topic.name, id: id)
     case .partition(let id, let image): return self.set(id, image, place)
@@ -164,10 +181,14 @@ package struct ClusterHistory {
     case .config(let resource, let name, let value) where resource.kind == .topic:
       self.topicConfigs[resource.name, default: [:]][name] = value
       return place == nil ? nil : .topicConfigured(name: resource.name, config: name, value: value)
-    case .config, .security, .featureLevel, .producerIDs, .registerController, .unregisterController, .receipt, .kafka, .mirror, .bucket,
-      .noOp:
-      return nil
+    case .config(let resource, let name, let value) where resource.kind == .broker:
+      self.brokerConfigs[resource.name, default: [:]][name] = value
+    case .mirror(.topic(let topic)): self.mirroredTopics[topic.topicID] = topic
+    case .registerController(let registration): self.registeredControllers.insert(registration.nodeID)
+    case .unregisterController(let node): self.registeredControllers.remove(node)
+    case .config, .security, .featureLevel, .producerIDs, .receipt, .kafka, .mirror, .bucket, .noOp: break
     }
+    return nil
   }
 
   private mutating func replay(_ new: LeaderRestriction) -> Event? {

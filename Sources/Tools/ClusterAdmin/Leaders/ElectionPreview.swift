@@ -151,9 +151,11 @@ package struct ElectionPreview {
     return ends
   }
 
-  /// A replica that did not respond may know of more.
+  /// A replica that did not respond may know of more. So may one that has lost its log, unless another is known to be complete.
   private func isLowerBound(_ candidate: Candidate) -> Bool {
-    self.partition.leader == nil && ![.inSync, .eligible].contains(candidate.standing) && self.candidates.contains { $0.end == nil }
+    func isComplete(_ each: Candidate) -> Bool { [.inSync, .eligible].contains(each.standing) }
+    return self.partition.leader == nil && !isComplete(candidate)
+      && (self.candidates.contains { $0.end == nil } || !self.candidates.contains(where: isComplete))
   }
 
   // MARK: Words

@@ -159,6 +159,14 @@ import Testing
     #expect(preview.rows[0].contains("no response") && preview.json["candidates"]?.text.contains("\"problem\":\"refused\"") == true)
   }
 
+  @Test func withoutACompleteReplicaTheLossIsALowerBound() {
+    let partition = PartitionDescription(
+      partition: 0, leader: nil, leaderEpoch: 9, replicas: [1, 2], inSyncReplicas: [], eligibleLeaderReplicas: [],
+      lastKnownEligibleLeaderReplicas: [])
+    let preview = ElectionPreview(self.id, partition, .unclean, answers: [1: self.end(0, 0, 0), 2: self.end(22, 0, 22)])
+    #expect(preview.rows.map { $0[6] } == ["22+", "0+"])
+  }
+
   @Test func whoIsInSyncOrEligibleLosesNothing() {
     let partition = PartitionDescription(
       partition: 0, leader: nil, leaderEpoch: 9, replicas: [1, 2], inSyncReplicas: [], eligibleLeaderReplicas: [2],

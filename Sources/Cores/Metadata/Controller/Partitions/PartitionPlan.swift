@@ -18,7 +18,7 @@ struct PartitionPlan {
     case preferred
     /// This member of the ISR, if it may lead.
     case chosen(NodeID)
-    /// As `online`, and if that finds nobody this one of the ELR: its log was compared with others.
+    /// As `online`, and if that finds nobody this member of the ELR, or suspect: a comparison found its log complete.
     case compared(NodeID)
     /// As `online`, and if that finds nobody this one: every former member may have lost records, and its log has the most.
     case mostComplete(NodeID)
@@ -123,7 +123,7 @@ struct PartitionPlan {
     }
     self.settleEligible(leader)
     self.settleSuspects(leader)
-    self.settleDeparture()
+    if self.keepsEligible || leader == .none { self.settleDeparture() }
     self.checkInvariants(leader)
     if self.suspects != self.partition.suspectReplicas { change.suspectReplicas = self.suspects }
     if self.inSyncReplicas != self.partition.inSyncReplicas { change.inSyncReplicas = self.inSyncReplicas }
@@ -245,7 +245,9 @@ struct PartitionPlan {
 
   private mutating func settleSuspects(_ leader: NodeID) {
     if self.suspects.isEmpty || leader == .none { return }
-    self.suspects = self.canCommit ? [] : self.suspects.filter { !self.inSyncReplicas.contains($0) && self.assignedReplicas.contains($0) }
+    // Without the ELR, a leader can have a lower minimum than the controller. A diverged suspect could then outrank what it commits.
+    let mayCommit: Bool = self.canCommit || !self.keepsEligible
+    self.suspects = mayCommit ? [] : self.suspects.filter { !self.inSyncReplicas.contains($0) && self.assignedReplicas.contains($0) }
   }
 
   /// Whether an unregistered broker has to stay in the assignment, so that an election still finds its log.
@@ -293,7 +295,9 @@ struct PartitionPlan {
       }
       return leader
     }
-    if case .compared(let chosen) = self.election, self.inSyncReplicas.isEmpty, self.eligible.contains(chosen), self.acceptable(chosen) {
+    if case .compared(let chosen) = self.election, self.inSyncReplicas.isEmpty, self.acceptable(chosen),
+      self.eligible.contains(chosen) || self.suspects.contains(chosen)
+    {
       self.inSyncReplicas = [chosen]
       self.eligible.removeAll { $0 == chosen }
       change.reason = .logsCompared

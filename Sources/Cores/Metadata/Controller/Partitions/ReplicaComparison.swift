@@ -34,6 +34,16 @@ struct ReplicaComparison {
     return self.ends.contains { self.knowsCommit($0, missingFrom: best) } ? nil : best.replica
   }
 
+  /// A suspect whose log has all of `confirmed`'s, and more. If that one's disk is damaged, the rest can be committed. It must start
+  /// at the same offset, or it would revive deleted records or lack the first ones.
+  func suspect(beyond confirmed: NodeID) -> NodeID? {
+    guard self.partition.awaitedReplicas.isEmpty, let own = self.ends.first(where: { $0.replica == confirmed }),
+      !mutates(self.state.mutant, .cutsLongerSuspect)
+    else { return nil }
+    let suspects: [LogEnd] = self.ends.filter { self.partition.suspectReplicas.contains($0.replica) && $0.startOffset == own.startOffset }
+    return Self.best(suspects.filter { self.extends($0, own) })?.replica
+  }
+
   /// The replica that has the most of what was committed, if every former member may have lost unsynced records.
   var mostComplete: NodeID? {
     let reported: [NodeID] = self.ends.map(\.replica).filter(self.hasReported)
@@ -111,9 +121,15 @@ struct ReplicaComparison {
 
   /// Whether `longer` has all of `other`, and more.
   private func extends(_ longer: LogEnd, _ other: LogEnd) -> Bool {
-    guard self.mayExtend(longer, other) else { return false }
+    guard self.mayExtend(longer, other), !Self.omitsEpoch(longer, of: other) else { return false }
     // An emptied log has no record left to show whether the longer one has parted from it.
     return !Self.isEmptied(other) || self.partition.formerMembers.contains(longer.replica) || longer.highWatermark >= other.endOffset
+  }
+
+  /// A replica reports only its latest epochs, so it may have the other's last one all the same.
+  private static func omitsEpoch(_ longer: LogEnd, of other: LogEnd) -> Bool {
+    other.leaderEpoch != .unknown && longer.epochEnds.count >= UncleanElections.epochEndsMax
+      && longer.epochEnds.keys.allSatisfy { $0 > other.leaderEpoch }
   }
 
   private static func isEmptied(_ log: LogEnd) -> Bool { log.leaderEpoch == .unknown && log.endOffset > .zero }
@@ -126,7 +142,7 @@ struct ReplicaComparison {
       if longer.leaderEpoch < other.epochEnds.keys.reduce(self.partition.uncleanChoiceEpoch, max) { return false }
     }
     if other.leaderEpoch == .unknown || other.leaderEpoch == longer.leaderEpoch { return true }
-    return longer.epochEnds[other.leaderEpoch].map { $0 >= other.endOffset } ?? false
+    return longer.epochEnds[other.leaderEpoch].map { $0 >= other.endOffset } ?? Self.omitsEpoch(longer, of: other)
   }
 }
 

@@ -230,7 +230,10 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
     }
     guard var plan = planner.plan(self.partition, .election) else { throw ApiError(.unknownTopicOrPartition) }
     let comparison: ReplicaComparison = ReplicaComparison(self, plan, on: state)
-    if let chosen = comparison.confirmed {
+    let confirmed: NodeID? = comparison.confirmed
+    if let chosen = confirmed.flatMap(comparison.suspect) {
+      plan.election = .compared(chosen)
+    } else if let chosen = confirmed {
       // After a recovery, the longest log can be on a replica that left the ELR when it restarted.
       plan.election = partition.eligibleLeaderReplicas.contains(chosen) ? .compared(chosen) : .unclean(chosen)
     } else if let chosen = comparison.mostComplete {

@@ -103,6 +103,8 @@ struct FollowerProgress: Sendable {
     self.leaderEndAtLastFetch = leaderEnd
   }
 
+  var syncedEnd: Offset { self.unsynced?.lowerBound ?? self.durableEnd }
+
   /// Whether it has records below `offset` that it has not synced.
   func hasUnsynced(below offset: Offset) -> Bool { self.unsynced.map { $0.lowerBound < offset } ?? false }
 

@@ -32,12 +32,16 @@ extension LeaderMachine {
 
   /// Records below this may have been committed under `flush.policy=fsync`, here or by an earlier leader. They stay on the disk of every
   /// member of the ISR, whatever the policy is now. So do the records that compaction has put in their place.
-  private var syncedEnd: Offset { self.mutant == .joinsUnsynced ? .zero : max(self.fsyncEnd, self.epochStartOffset, self.compactedEnd) }
+  private var fsyncedEnd: Offset { self.mutant == .joinsUnsynced ? .zero : max(self.fsyncEnd, self.epochStartOffset, self.compactedEnd) }
+  /// The same holds for transaction markers.
+  private var syncedEnd: Offset { max(self.fsyncedEnd, self.markerEnd) }
 
   /// Whether the follower has to sync before it counts, or before it may join.
   func owesSync(_ index: Int) -> Bool {
     guard let unsynced = self.followers[index].unsynced else { return false }
-    return self.countsOnlySynced || (!self.followers[index].isInSync && unsynced.contains(self.syncedEnd + -1))
+    if self.syncs.contains(where: { unsynced.contains($0.offset + -1) }) { return true }
+    let isOwed: Bool = unsynced.contains(self.fsyncedEnd + -1) || unsynced.contains(self.markerEnd + -1)
+    return self.countsOnlySynced || (!self.followers[index].isInSync && isOwed)
   }
 
   mutating func askForSync(_ index: Int, into effects: inout [Effect]) {
@@ -108,7 +112,8 @@ extension LeaderMachine {
   }
 
   func hasLagged(_ follower: FollowerProgress, _ now: Instant) -> Bool {
-    follower.lag(leaderEnd: self.log.logEndOffset, now: now) > self.settings.lagTimeMax
+    if !self.syncs.isEmpty, follower.isInSync, let deadline = self.syncDeadline(of: follower), now > deadline { return true }
+    return follower.lag(leaderEnd: self.log.logEndOffset, now: now) > self.settings.lagTimeMax
   }
 
   /// Whether whoever waits for a commit can do without the followers that say nothing: a majority of the replicas has to be left, so that
@@ -143,12 +148,13 @@ extension LeaderMachine {
   /// It must hold all that may be committed: everything up to the watermark, and everything earlier leaders left in our log, for
   /// until the watermark has passed that, the watermark itself is only what we have heard of it.
   private func mayJoin(_ follower: FollowerProgress, _ now: Instant) -> Bool {
-    !follower.isInSync && follower.durableEnd >= self.log.highWatermark && self.isFitToJoin(follower, now)
+    !follower.isInSync && follower.durableEnd >= self.log.highWatermark && !follower.hasUnsynced(below: self.markerEnd)
+      && self.isFitToJoin(follower, now)
   }
 
-  /// Everything that `mayJoin` asks for, except the high watermark.
+  /// Everything that `mayJoin` asks for, except the high watermark and the markers, which keep moving under load.
   private func isFitToJoin(_ follower: FollowerProgress, _ now: Instant) -> Bool {
-    if follower.hasUnsynced(below: self.syncedEnd) { return false }
+    if follower.hasUnsynced(below: self.fsyncedEnd) { return false }
     if follower.durableEnd < self.epochStartOffset, self.mutant != .expandsBelowEpochStart { return false }
     if !follower.isEligible || follower.silentSince != nil || self.lacksDeletion(follower) { return false }
     if let refusedUntil = follower.refusedUntil, now < refusedUntil { return false }
@@ -168,7 +174,8 @@ extension LeaderMachine {
   private mutating func awaitIfOutrun(_ index: Int, _ now: Instant) {
     let follower: FollowerProgress = self.followers[index]
     let lag: Duration = follower.lag(leaderEnd: self.log.logEndOffset, now: now)
-    guard follower.durableEnd < self.log.highWatermark, follower.awaitedUntil == nil, follower.nextWaitAt ?? now <= now,
+    let isOutrun: Bool = follower.durableEnd < self.log.highWatermark || follower.hasUnsynced(below: self.markerEnd)
+    guard isOutrun, follower.awaitedUntil == nil, follower.nextWaitAt ?? now <= now,
       follower.standing?.isDemoted != true, self.pending == nil, lag < min(.seconds(5), self.settings.lagTimeMax / 2),
       self.isFitToJoin(follower, now), self.mutant != .outrunsFollowers
     else { return }
@@ -366,6 +373,7 @@ extension LeaderMachine {
     for index in self.followers.indices {
       if let until = self.followers[index].awaitedUntil { consider(until) }
       if self.followers[index].isInSync {
+        if !self.syncs.isEmpty, let end = self.syncDeadline(of: self.followers[index]) { consider(end + .nanoseconds(1)) }
         guard self.followers[index].durableEnd < self.log.logEndOffset else { continue }
         consider(self.end(of: self.followers[index]) + .nanoseconds(1))
       } else if let instant = self.joinTime(of: self.followers[index]) {
@@ -422,5 +430,6 @@ extension LeaderMachine {
     guard now - deadline > self.settings.lagTimeMax / 4 else { return }
     effects.append(.trace(.slept(now - deadline)))
     for index in self.followers.indices where self.followers[index].isInSync { self.followers[index].caughtUpAt = now }
+    for index in self.syncs.indices { self.syncs[index].since = now }
   }
 }

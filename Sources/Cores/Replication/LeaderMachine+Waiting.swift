@@ -90,10 +90,47 @@ extension LeaderMachine {
       }
       if self.mutant != .ignoresMinInSync {
         for waiting in self.commits { effects.append(.fail(waiting.token, .notEnoughReplicasAfterAppend)) }
+        for waiting in self.syncs { effects.append(.fail(waiting.token, .notEnoughReplicasAfterAppend)) }
         self.commits.removeAll()
+        self.syncs.removeAll()
       }
     }
     self.wasUnderMinInSync = isUnder
+  }
+
+  // MARK: - Transaction markers
+
+  /// If a power loss took a marker, the producer's next one would end that transaction too, perhaps the other way.
+  mutating func awaitSync(_ token: Token, _ offset: Offset, _ now: Instant, into effects: inout [Effect]) {
+    if let resignation { return effects.append(.fail(token, resignation)) }
+    // A member of the ELR may not have synced it.
+    if self.isUnderMinInSync, self.mutant != .ignoresMinInSync { return effects.append(.fail(token, .notEnoughReplicasAfterAppend)) }
+    // Coordinators repeat their markers while a disk hangs.
+    if self.syncs.count >= 10_000 { effects.append(.fail(self.syncs.removeFirst().token, .requestTimedOut)) }
+    self.syncs.append(WaitingSync(token: token, offset: offset, since: now))
+    if offset <= self.inSyncSyncedEnd { return }
+    if self.log.flushedOffset < offset { self.requestFlushIfNeeded(isForced: true, into: &effects) }
+    for index in self.followers.indices { self.askForSync(index, into: &effects) }
+  }
+
+  private var inSyncSyncedEnd: Offset {
+    self.followers.reduce(self.log.flushedOffset) { $1.countsForHighWatermark ? min($0, $1.syncedEnd) : $0 }
+  }
+
+  /// Until when a follower that has not synced a marker keeps its place in the ISR.
+  func syncDeadline(of follower: FollowerProgress) -> Instant? {
+    self.syncs.first { $0.offset > follower.syncedEnd }.map { $0.since + self.settings.lagTimeMax }
+  }
+
+  /// Runs after every input while a marker waits.
+  mutating func completeSyncs(into effects: inout [Effect]) {
+    guard self.partitionEpoch >= self.announcedEpoch else { return }
+    let end: Offset = self.inSyncSyncedEnd
+    for waiting in self.syncs where waiting.offset <= end {
+      effects.append(.acknowledge(waiting.token))
+      self.markerEnd = max(self.markerEnd, waiting.offset)
+    }
+    self.syncs.removeAll { $0.offset <= end }
   }
 
   // MARK: - Fetches

@@ -83,6 +83,8 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     case awaitFollowerFetch(Token, NodeID, from: Offset)
     /// A produce with `acks=all` is to be told when everything below `requiredOffset` is committed.
     case awaitCommit(Token, requiredOffset: Offset)
+    /// A transaction marker that is committed is to be told when the ISR has synced everything below `offset`, whatever the flush policy.
+    case awaitSync(Token, offset: Offset)
     /// A deletion of records is to be told when all live or electable replicas have deleted what is below `offset`.
     case awaitLowWatermark(Token, offset: Offset)
     /// The produce gave up waiting.
@@ -122,6 +124,7 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
   }
 
   struct WaitingOffset: Sendable { var token: Token, offset: Offset }
+  struct WaitingSync: Sendable { var token: Token, offset: Offset, since: Instant }
   struct ParkedFetch: Sendable { var token: Token, node: NodeID }
 
   public let node: NodeID
@@ -163,11 +166,15 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
   /// Where the committed records ended when `flush.policy=fsync` last stopped to apply.
   var fsyncEnd: Offset = .zero
   public internal(set) var compactedEnd: Offset = .zero
+  /// Where the last acknowledged transaction marker ends. Its coordinator sends it no more.
+  var markerEnd: Offset = .zero
   /// In the order of their offsets, since offsets are handed out in order.
   var commits: [WaitingOffset] = []
   /// One for each follower with a `parkedAt`.
   var parked: [ParkedFetch] = []
   var deletions: [WaitingOffset] = []
+  /// The oldest first.
+  var syncs: [WaitingSync] = []
   #if APUS_MUTANTS
     public var mutant: Mutant?
   #else
@@ -241,6 +248,7 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
       }
     case .awaitFollowerFetch(let token, let node, let offset): self.awaitFollowerFetch(token, node, offset, into: &effects)
     case .awaitCommit(let token, let requiredOffset): self.awaitCommit(token, requiredOffset, now, lease, into: &effects)
+    case .awaitSync(let token, let offset): self.awaitSync(token, offset, now, into: &effects)
     case .awaitLowWatermark(let token, let offset): self.awaitLowWatermark(token, offset, into: &effects)
     case .cancelCommit(let token): self.commits.removeAll { $0.token == token }
     case .cancelFetch(let token): self.cancelFetch(token)
@@ -253,6 +261,7 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     }
     if self.isRecovering { self.reportRecovery(into: &effects) }
     if !self.deletions.isEmpty { self.completeDeletions(now, lease, into: &effects) }
+    if !self.syncs.isEmpty { self.completeSyncs(into: &effects) }
   }
 
   // MARK: - Beginning and ending
@@ -311,8 +320,8 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     effects.append(.trace(.resigned(error, successor: self.successor)))
     for waiting in self.commits { effects.append(.fail(waiting.token, error)) }
     self.commits.removeAll()
-    for waiting in self.deletions { effects.append(.fail(waiting.token, error)) }
-    self.deletions.removeAll()
+    for token in self.deletions.map(\.token) + self.syncs.map(\.token) { effects.append(.fail(token, error)) }
+    (self.deletions, self.syncs) = ([], [])
     self.wakeFollowers(into: &effects) { _ in true }
     self.dropProposal()
   }
@@ -331,13 +340,13 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
     self.advanceHighWatermark(now, lease, into: &effects)
   }
 
-  private mutating func requestFlushIfNeeded(into effects: inout [Effect]) {
+  mutating func requestFlushIfNeeded(isForced: Bool = false, into effects: inout [Effect]) {
     let unflushed = self.log.logEndOffset - self.log.flushedOffset
     guard !self.flushIsRequested, unflushed > 0 else { return }
     let policy = self.settings.flushPolicy
     // Elected from outside the ISR, it may not have synced what was committed under `fsync`.
     let owesSync: Bool = self.isRecovering && self.log.flushedOffset < self.epochStartOffset
-    guard policy.durability == .flushed || owesSync || unflushed >= policy.unflushedRecordsMax else { return }
+    guard policy.durability == .flushed || owesSync || isForced || unflushed >= policy.unflushedRecordsMax else { return }
     self.flushIsRequested = true
     effects.append(.requestFlush)
   }

@@ -69,6 +69,37 @@ struct ChangingSettingsTests {
     return waited && leader.machine.highWatermark == Offset(5) && !leader.machine.awaitsSync(of: NodeID(2))
   }
 
+  @Test func aMarkerWaitsUntilTheWholeISRHasSyncedIt() {
+    var leader = Self.leader(nil, inSync: [1, 2])
+    _ = leader.does(.appended(endOffset: Offset(5)), Self.unsyncedFetch(5, synced: 2))
+    #expect(leader.machine.highWatermark == Offset(5) && !leader.machine.awaitsSync(of: NodeID(2)))
+    #expect(leader.does(.awaitSync(1, offset: Offset(5))) == [.requestFlush] && leader.machine.awaitsSync(of: NodeID(2)))
+    #expect(leader.does(.flushBegan, .flushed(upTo: Offset(5))) == [])
+    #expect(leader.fetch(2, 5) == [.acknowledge(1)])
+    #expect(leader.does(.awaitSync(2, offset: Offset(5))) == [.acknowledge(2)])
+  }
+
+  @Test func aMarkerFailsIfTheISRBecomesTooSmallBeforeItIsSynced() {
+    var leader = Self.leader(nil, inSync: [1, 2])
+    _ = leader.does(.appended(endOffset: Offset(5)), .flushed(upTo: Offset(5)), Self.unsyncedFetch(5, synced: 2))
+    _ = leader.does(.awaitSync(1, offset: Offset(5)))
+    let stricter = LeaderSettings(flushPolicy: FlushPolicy(durability: .written), minInSyncReplicas: 3)
+    #expect(leader.does(.settingsChanged(stricter)) == [.fail(1, .notEnoughReplicasAfterAppend)])
+    #expect(leader.does(.awaitSync(2, offset: Offset(5))) == [.fail(2, .notEnoughReplicasAfterAppend)])
+  }
+
+  @Test func aFollowerThatDoesNotSyncAMarkerLeavesTheISR() throws {
+    var leader = Self.leader(nil, inSync: [1, 2])
+    _ = leader.does(.appended(endOffset: Offset(5)), .flushed(upTo: Offset(5)), Self.unsyncedFetch(5, synced: 2))
+    #expect(leader.machine.nextDeadline == nil)
+    _ = leader.does(.awaitSync(1, offset: Offset(5)))
+    // A leader that was paused gives it the whole time again.
+    leader.now = try #require(leader.machine.nextDeadline) + .seconds(600)
+    #expect(leader.does(.timerFired) == [])
+    leader.now = try #require(leader.machine.nextDeadline)
+    #expect(leader.does(.timerFired).contains { if case .propose(let proposal) = $0 { proposal.inSyncReplicas.count == 1 } else { false } })
+  }
+
   @Test func aNewFlushPolicyAppliesToEarlierFetches() {
     var leader = Self.leader(nil, inSync: [1, 2, 3])
     _ = leader.does(.appended(endOffset: Offset(5)), Self.unsyncedFetch(5, synced: 2))

@@ -86,6 +86,8 @@ final class Coordinator<Machine: CoordinatorMachine>: Sendable {
     var code: ErrorCode?
     var awaited: Partition.WrittenEnd?
     var commits: Commits?
+    /// They also wait until it is synced, whatever the flush policy.
+    var awaitsSync: Bool = false
     var events: [BrokerEvent] = []
     /// The log could not be written to, and is to be read again.
     var mustReload = false
@@ -291,8 +293,7 @@ final class Coordinator<Machine: CoordinatorMachine>: Sendable {
   /// Asks the machine; nil if there is none.
   func ask<Answer: Sendable>(_ question: (Machine) -> Answer) -> Answer? { self.state.withLock { $0.machine.map(question) } }
 
-  /// Ends a producer's transaction in the log, and tells the machine. `conclude` hears when that is committed, or why it is not known to
-  /// be.
+  /// Ends a producer's transaction in the log, and tells the machine. `conclude` hears when that is synced, or why it is not known to be.
   func end(_ marker: TransactionMarker, _ conclude: @escaping @Sendable (ErrorCode) -> Void) {
     let result = self.state.withLock { state -> Result<Aftermath, ErrorCode.Refusal> in
       if let error = self.refusal(true, &state) { return .failure(.init(code: error)) }
@@ -301,7 +302,7 @@ final class Coordinator<Machine: CoordinatorMachine>: Sendable {
       case .success(let end):
         state.written = end
         state.machine!.transactionEnded(marker.producerID, isCommitted: marker.isCommit)
-        return .success(Aftermath(conclusions: [conclude], awaited: end, commits: state.commits, effects: effects))
+        return .success(Aftermath(conclusions: [conclude], awaited: end, commits: state.commits, awaitsSync: true, effects: effects))
       case .failure(let refusal): return .success(Aftermath(conclusions: [conclude], code: refusal.code, effects: effects))
       }
     }
@@ -411,7 +412,7 @@ final class Coordinator<Machine: CoordinatorMachine>: Sendable {
       if error == .none { aftermath.commits?.offset.max(end.offset.rawValue, ordering: .acquiringAndReleasing) }
       for conclude in aftermath.conclusions { conclude(error == .none ? error : Self.code(for: error)) }
     }
-    self.partition.awaitCommit(.commit(wait), end)
+    if aftermath.awaitsSync { self.partition.awaitSync(end, wait.settle) } else { self.partition.awaitCommit(.commit(wait), end) }
   }
 }
 

@@ -44,7 +44,7 @@ final class TransactionMarkerWriter: Sendable {
     }
   }
 
-  /// Writes markers to partitions that this broker leads. `done` gets a code for each once they are committed, in their order.
+  /// Writes markers to partitions that this broker leads. `done` gets a code for each once they are synced, in their order.
   func end(
     _ ends: [(TransactionMarker, TopicPartition)], isFromCoordinator: Bool = true, _ done: @escaping @Sendable ([ErrorCode]) -> Void
   ) {
@@ -80,7 +80,7 @@ final class TransactionMarkerWriter: Sendable {
         case .failure(let refusal) where refusal.code == .policyViolation && isFromCoordinator: collector.note(.none, at: place)
         case .failure(let refusal): collector.note(refusal.code, at: place)
         case .success where self.node.environment.makes(.countsMarkersEarly): collector.note(.none, at: place)
-        case .success(let end): partition.awaitCommit(.commit(CommitWait { collector.note($0, at: place) }), end)
+        case .success(let end): partition.awaitSync(end) { collector.note($0, at: place) }
         }
       }
     }

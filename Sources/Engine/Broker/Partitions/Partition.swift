@@ -414,6 +414,19 @@ final class Partition: Sendable {
     }
   }
 
+  /// Like `awaitCommit`, but the whole ISR must also have synced it, whatever the flush policy.
+  func awaitSync(_ end: WrittenEnd, _ done: @escaping @Sendable (ErrorCode) -> Void) {
+    let committed: CommitWait = CommitWait { code in
+      guard code == .none else { return done(code) }
+      self.step { state, effects in
+        let waiter: Waiter = .commit(CommitWait(done))
+        guard state.replica.followings == end.followings else { return effects.leader.append(.fail(waiter, .notLeaderOrFollower)) }
+        self.handle(Machine.Input.awaitSync(waiter, offset: end.offset), &state, &effects)
+      }
+    }
+    self.awaitCommit(.commit(committed), end)
+  }
+
   func cancelCommit(_ waiter: Waiter) {
     self.step { state, effects in self.handle(.cancelCommit(waiter), &state, &effects) }
   }

@@ -43,12 +43,13 @@ final class TopicSettings: Sendable {
     let overrides = image.configs(of: .topic(name))
     var defaults = defaults
     defaults.mirroring = image.topicID(name).flatMap { image.mirrors.mirroring(of: $0) }
-    if overrides.isEmpty, name != InternalTopic.shareState.rawValue { return defaults }
+    if overrides.isEmpty { return defaults }
     var problems: [ConfigError] = []
     var config = TopicConfig(overrides: overrides, over: defaults, problems: &problems)
     for problem in problems { self.node.events.record(.topicConfigIgnored(topic: name, problem)) }
-    // Its log is pruned as soon as new snapshots are committed, so losing those to a power loss would lose all of its state.
-    if name == InternalTopic.shareState.rawValue { config.flushPolicy = .fsync }
+    // The share state is pruned as soon as new snapshots are committed, so a power loss that took those would lose all of it. A lost
+    // decision would commit a transaction in some partitions and abort it in others.
+    if name == InternalTopic.shareState.rawValue || name == InternalTopic.transactions.rawValue { config.flushPolicy = .fsync }
     return config
   }
 

@@ -4,8 +4,9 @@ import time
 
 import pytest
 
-from changing_cluster import happens_within
+from changing_cluster import COMPACTION_OPTIONS, happens_within
 from compacted_backups import outage
+from Harness.apus_process import apus
 from single_requests import TOPIC
 
 FIRST = [f"first-{number}:" + "a" * 1_500 for number in range(30)]
@@ -113,6 +114,9 @@ def test_tiering_is_replaced_by_compaction_before_the_leader_deletes_the_remote_
 
     # A failing backup can delay compaction for some seconds.
     assert not happens_within(20, is_revived)
+    cluster.stop(1)
+    refused = apus("log", "compact", cluster.nodes[1].data / f"{TOPIC}-0", *COMPACTION_OPTIONS, check=False)
+    assert refused.returncode == 1 and "only in the object store" in refused.stderr
 
 
 def test_a_late_leader_withdraws_uploads_that_the_followers_rely_on_again(cluster):

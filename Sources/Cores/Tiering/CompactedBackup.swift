@@ -7,7 +7,8 @@ import Model
 /// A *pass* uploads the new records, or the whole log, and one commit then makes it the backup. Compaction waits meanwhile. So a backup
 /// always gives the table that the log gave at its end offset. The whole log is uploaded only if
 /// - compaction has removed a tombstone or a marker that is not uploaded,
-/// - the backup is twice as large as the log, or consists of too many small uploads, or
+/// - the backup is twice as large as the log, or consists of too many small uploads,
+/// - the topic has become tiered, or
 /// - the backup is damaged, belongs to another history, or has objects in another cluster's prefix.
 struct CompactedBackup: Sendable {
   enum Step {
@@ -26,6 +27,8 @@ struct CompactedBackup: Sendable {
   private var isIncremental: Bool = false
   /// `LocalLog.removalCount` when the pass began.
   private var removalCount: Int64 = 0
+  /// `LocalLog.compactedEnd` when the pass began.
+  private var compactedEnd: Offset = .zero
 
   init(epoch: LeaderEpoch, _ stored: RemoteManifest, _ log: LocalLog, mutant: TieringMutant?) {
     self.mutant = mutant
@@ -48,6 +51,7 @@ struct CompactedBackup: Sendable {
       let isWhole: Bool = !self.isIncremental || stored.isEmpty || stored.endOffset <= log.lineage.start
       if isWhole { next.removedTombstonesEnd = min(log.removedTombstonesEnd, end) }
       next.compactedEnd = max(next.compactedEnd, min(log.compactedEnd, end))
+      next.isBackup = !isWhole || log.config.backup != nil || log.compactedEnd != self.compactedEnd
       return .commit(next)
     }
     // Each local segment takes at least one block of an upload.
@@ -66,11 +70,12 @@ struct CompactedBackup: Sendable {
     let (end, stable): (Offset, Offset) = (max(stored.endOffset, log.lineage.start), log.lastStableOffset)
     // A new leader may not know yet what is committed. Below `compactedEnd`, a key can have neither its old value nor its new one.
     guard stable >= min(stored.matchingEnd(of: log.lineage), log.lineage.end), stable >= log.compactedEnd else { return }
-    self.removalCount = log.removalCount
+    (self.removalCount, self.compactedEnd) = (log.removalCount, log.compactedEnd)
     let size: Int64 = log.byteCount(below: log.lineage.end)
     let isBloated: Bool = stored.segments.reduce(0) { $0 + $1.byteCount } > 2 * size + (64 << 10)
     let isScattered: Bool = stored.segmentCount > 256 + log.segments.count + Int(size >> 20)
-    self.isIncremental = !(self.needsWholeLog || isBloated || isScattered || self.missesTombstones(stored, log))
+    let becomesRemoteLog: Bool = log.config.backup == nil && stored.mayHaveReplacedValues(of: log)
+    self.isIncremental = !(self.needsWholeLog || isBloated || isScattered || becomesRemoteLog || self.missesTombstones(stored, log))
     if !self.isIncremental {
       var empty: RemoteManifest = RemoteManifest()
       (empty.diverged, empty.restoredEnd) = (stored.diverged + self.diverged, stored.restoredEnd)

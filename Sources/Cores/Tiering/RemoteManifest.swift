@@ -38,6 +38,8 @@ public struct RemoteManifest: Hashable, Sendable {
   public var compactedEnd: Offset = .zero
   /// Tiering was turned off, and the leader is about to empty it. No replica drops local records for it, even if tiering is on again.
   public var isWithdrawn: Bool = false
+  /// It was uploaded as the backup of a compacted topic, so it may have values that compaction has removed since.
+  public var isBackup: Bool = false
   /// See `PrefixGeneration`.
   public var generation: Int64 = 0
   /// Set if `UploadCheck` has found other records than the local ones from here on. It is not stored.
@@ -47,6 +49,8 @@ public struct RemoteManifest: Hashable, Sendable {
 
   /// No leader has committed it. If it has segments, it was rebuilt from the objects.
   public var isUnwritten: Bool { self.revision.epoch == .unknown }
+  /// Whether replicas may drop local records that it has.
+  public var replacesLocalRecords: Bool { !self.isWithdrawn && !self.isBackup }
   public var isEmpty: Bool { self.recent.isEmpty && self.pages.isEmpty }
   public var endOffset: Offset { (self.recent.last ?? self.pages.last?.segments.last)?.endOffset ?? self.startOffset }
   public var segments: FlattenSequence<[[RemoteSegment]]> { (self.pages.map { $0.segments } + [self.recent]).joined() }
@@ -93,6 +97,12 @@ public struct RemoteManifest: Hashable, Sendable {
   /// Whether it may have values whose tombstones compaction removed before they were uploaded. The whole log has to replace it then.
   func missesTombstones(of log: LogLineage, removedBelow end: Offset) -> Bool {
     !self.isEmpty && log.start == log.localStart && log.start < self.endOffset && self.endOffset < min(end, log.end)
+  }
+
+  /// Whether it may have values that the log's compaction has removed. A remote log would serve them, and count them toward its size.
+  func mayHaveReplacedValues(of log: LocalLog) -> Bool {
+    self.isBackup && !self.isEmpty && log.lineage.start == log.lineage.localStart
+      && log.lineage.start < min(log.compactedEnd, self.endOffset)
   }
 
   private func endOfSharedEpochs(with log: LogLineage) -> Offset {

@@ -162,7 +162,7 @@ public struct TieringMachine: Sendable {
     if log.config.backup != nil { return true }
     guard log.config.tiering != nil, !log.config.deletesRemoteLog, let stored = self.manifest else { return false }
     return stored.missesTombstones(of: log.lineage, removedBelow: log.removedTombstonesEnd)
-      || stored.usableEnd(for: log.lineage) < stored.matchingEnd(of: log.lineage)
+      || stored.usableEnd(for: log.lineage) < stored.matchingEnd(of: log.lineage) || stored.mayHaveReplacedValues(of: log)
   }
 
   /// Tiering may have been turned off and on again in changes that a follower read together. Its manifest then names deleted objects.
@@ -204,7 +204,7 @@ public struct TieringMachine: Sendable {
   }
 
   private func deletableEnd(_ log: LocalLog) -> Offset {
-    if self.manifest?.isWithdrawn == true { return log.lineage.localStart }
+    if self.manifest?.replacesLocalRecords == false { return log.lineage.localStart }
     return min(self.uploadedEnd(log), max(log.lineage.localStart, self.check.confirmedEnd))
   }
 
@@ -284,7 +284,9 @@ public struct TieringMachine: Sendable {
   /// Nothing is listed or deleted during a pass, because no manifest names its objects yet.
   private mutating func backUp(_ stored: RemoteManifest, _ log: LocalLog, _ epoch: LeaderEpoch) -> Request? {
     guard self.isStored || log.lineage.end > .zero && log.config.backup?.copies == true else { return nil }
-    if !self.hasClaimed { return self.commit(stored, epoch) }
+    var marked: RemoteManifest = stored
+    if log.config.backup != nil { marked.isBackup = true }
+    if !self.hasClaimed || marked.isBackup != stored.isBackup && !self.holdsCompaction { return self.commit(marked, epoch) }
     if self.backup == nil {
       self.backup = CompactedBackup(epoch: epoch, stored, log, mutant: self.mutant)
       if self.check.hasDoubt { self.backup?.noteMissingObjects() }
@@ -302,7 +304,7 @@ public struct TieringMachine: Sendable {
   private func reconciled(_ stored: RemoteManifest, _ log: inout LocalLog, _ effects: inout [Effect]) throws(TieringFault) -> RemoteManifest
   {
     var wanted: RemoteManifest = stored
-    (wanted.trustedEnd, wanted.isWithdrawn) = (nil, false)
+    (wanted.trustedEnd, wanted.isWithdrawn, wanted.isBackup) = (nil, false, false)
     if log.config.deletesRemoteLog {
       Self.advanceStart(of: &log, to: log.lineage.localStart, &effects)
       // If tiering is on again, replicas may have dropped their copies until the mark was stored. A heartbeat after that rules it out.

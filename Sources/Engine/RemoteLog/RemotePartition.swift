@@ -98,7 +98,7 @@ public final class RemotePartition: Sendable {
     if let configOffset, configOffset != known.configOffset { return log.start }
     // The prefix may yet go to another cluster from the same disks.
     guard let generation = self.catalog.generation, let manifest = known.manifest, manifest.generation >= generation,
-      !manifest.isWithdrawn
+      manifest.replacesLocalRecords
     else {
       return log.start
     }

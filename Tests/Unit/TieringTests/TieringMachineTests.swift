@@ -354,6 +354,20 @@ private struct Replica {
     #expect(manifest.startOffset == .zero && manifest.endOffset == Offset(100))
   }
 
+  @Test(arguments: [false, true]) func aBackupBecomesTheRemoteLogOnlyIfNothingWasCompacted(wasCompacted: Bool) throws {
+    var (store, leader) = (Store(), Replica(end: 50))
+    let tiering = leader.log.config.tiering
+    leader.makeCompacted()
+    for _ in 0..<5 { leader.tick(&store) }
+    let backup = try #require(store.manifest)
+    if wasCompacted { leader.log.compactedEnd = Offset(40) }
+    (leader.log.config.tiering, leader.log.config.backup, leader.log.config.compaction) = (tiering, nil, nil)
+    for _ in 0..<5 { leader.tick(&store) }
+    let manifest = try #require(store.manifest)
+    #expect(!backup.replacesLocalRecords && manifest.replacesLocalRecords && manifest.endOffset == Offset(50))
+    #expect(Set(backup.segments.map(\.id)).isDisjoint(with: manifest.segments.map(\.id)) == wasCompacted)
+  }
+
   @Test func aCompactedBackupIsAlwaysATableThatTheLogHad() {
     #expect((0..<200).filter { !self.backupIsRight(seed: $0) } == [])
   }

@@ -144,7 +144,7 @@ public struct ManifestObjects: Sendable {
       sources: manifest.sources, producers: ByteBuffer(bytes: manifest.producers.map(ProducerSnapshot.encode) ?? []),
       restoredEnd: manifest.restoredEnd.rawValue, generation: manifest.generation,
       removedTombstonesEnd: manifest.removedTombstonesEnd.rawValue, compactedEnd: manifest.compactedEnd.rawValue,
-      isWithdrawn: manifest.isWithdrawn)
+      isWithdrawn: manifest.isWithdrawn, isBackup: manifest.isBackup)
   }
 
   /// Its pages have no segments yet.
@@ -164,7 +164,7 @@ public struct ManifestObjects: Sendable {
     manifest.restoredEnd = Offset(object.restoredEnd)
     manifest.removedTombstonesEnd = Offset(object.removedTombstonesEnd)
     manifest.compactedEnd = Offset(object.compactedEnd)
-    manifest.isWithdrawn = object.isWithdrawn
+    (manifest.isWithdrawn, manifest.isBackup) = (object.isWithdrawn, object.isBackup)
     manifest.generation = object.generation
     let sizes: Range<Int64> = 0..<1 << 32
     for entry in object.segments {

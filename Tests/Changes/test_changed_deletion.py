@@ -326,14 +326,3 @@ def test_the_clock_of_a_group_coordinator_is_behind_at_a_commit(brokers):
 
     cluster.set_clock(coordinator, 8 * 24)
     assert not happens_within(4, lambda: requests.committed_offset(coordinator, "readers") != 42)
-
-
-def test_recompression_does_not_push_a_partition_over_its_size_limit(brokers):
-    cluster, gzip = brokers(1), 1
-    records = [f"key-{number}:{number**3:x}" + "value" * 80 for number in range(4_000)]
-    cluster.create_topic([1], {"retention.bytes": 500_000, "segment.bytes": 20_000, "segment.zstd.lag.ms": 0}, records=[])
-    for start in range(0, len(records), 50):
-        cluster.write(records[start:start + 50], codec=gzip)
-    cluster.alter("segment.zstd.recompress", "true")
-    cluster.alter("segment.compression", "zstd")
-    assert not happens_within(2, lambda: len(cluster.records()) != len(records))

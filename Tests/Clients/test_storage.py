@@ -222,6 +222,17 @@ def values(broker, topic):
     return [(message.offset(), message.key(), message.value()) for message in read_all(broker, topic, high)]
 
 
+def test_offline_compaction_obeys_the_clusters_default_lag(tmp_path):
+    data = tmp_path / "data"
+    with Apus(data, settings={"log.cleaner.enable": "false"}) as broker:
+        apus("broker", "config", "--default", "--set", "log.cleaner.min.compaction.lag.ms=3600000", "-b", broker.address)
+        create(broker, "accounts", config={"segment.bytes": "20000", "cleanup.policy": "compact"})
+        send(producer_for(broker, **{"batch.size": 8_000}), "accounts", [(b"account", b"%d" % n, None) for n in range(5_000)])
+        assert broker.stop() == 0
+    assert "0 of 0 records kept" in apus("log", "compact", data / "accounts-0").stdout
+    assert "0 of 0" not in apus("log", "compact", data / "accounts-0", "--config", "min.compaction.lag.ms=0").stdout
+
+
 def test_logs_are_sealed_compacted_and_verified_while_no_broker_runs(tmp_path):
     data = tmp_path / "data"
     with Apus(data, settings={"segment.compression": "none", "log.cleaner.enable": "false"}) as broker:

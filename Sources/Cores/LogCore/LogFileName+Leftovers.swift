@@ -26,8 +26,8 @@ extension LogFileName {
   public static func isBrokerFile(_ name: String) -> Bool {
     if self.parse(name) != nil || self.replacement(marker: name) != nil || self.isMetadataSnapshot(name) { return true }
     let fixedNames = [self.leaderEpochCheckpoint, self.partitionMetadata, self.quorumState, self.touch + self.temporarySuffix]
-    let markers: [String] = [self.emptyingMarker, self.downloadMarker, self.replacedMarker]
-    if (fixedNames + markers + [RemoteLogSummary.fileName]).contains(name) { return true }
+    let markers: [String] = [self.emptyingMarker, self.downloadMarker, self.replacedMarker, self.movedMarker]
+    if (fixedNames + markers + [RemoteLogSummary.fileName, self.firstSegment]).contains(name) { return true }
     return [self.deletedSuffix, self.temporarySuffix, self.cleanedSuffix, SwapRecovery.suffix].contains { suffix in
       name.hasSuffix(suffix) && self.isBrokerFile(String(name.dropLast(suffix.count)))
     }

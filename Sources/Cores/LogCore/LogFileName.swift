@@ -16,6 +16,14 @@ public enum LogFileName {
   public static let partitionMetadata = "partition.metadata"
   /// Makes the next opening empty the log. What a crash leaves of a compacted log would otherwise pass for its intact beginning.
   public static let emptyingMarker: String = "apus-emptying"
+  /// Where the emptied log starts; nil if it keeps its log start offset.
+  public static func offset(inEmptyingMarker text: String) -> Offset? {
+    Int64(text.prefix { !$0.isWhitespace }).flatMap { $0 < 0 ? nil : Offset($0) }
+  }
+  /// The log came from elsewhere, and does not have its checkpoints yet.
+  public static let movedMarker: String = "apus-moved"
+  /// Holds the base offset of the first segment.
+  public static let firstSegment: String = "apus-first-segment"
   /// A download of the backup is replacing the log.
   public static let downloadMarker: String = "apus-downloading"
   /// In a stray or a deleted log: a later log has had its name, so the checkpoints of that name are not this one's.

@@ -9,11 +9,16 @@ public struct SegmentSummary: Hashable, Sendable {
   public var largestTimestamp: Timestamp
   /// When it was last written; `none` if that is not known.
   public var writeTime: Timestamp = .none
+  /// A time at which it existed already, if its own times lie ahead of every clock; otherwise `none`.
+  public var seenTime: Timestamp = .none
 
   /// As local retention sees it: a record that is dated ahead does not keep it on disk (KAFKA-20609).
   public var withLocalAge: SegmentSummary {
     var segment: SegmentSummary = self
     if self.writeTime != .none { segment.largestTimestamp = min(self.largestTimestamp, self.writeTime) }
+    if self.seenTime != .none {
+      (segment.largestTimestamp, segment.writeTime) = (min(segment.largestTimestamp, self.seenTime), min(self.writeTime, self.seenTime))
+    }
     return segment
   }
 

@@ -42,6 +42,8 @@ final class CheckpointStore: Sendable {
     /// The files were found after an unclean stop: a crash may bring back others, until they are written once.
     var isInDoubt: Bool
   }
+  /// False if the directory was new, or its checkpoint files were deleted.
+  let hadFiles: Bool
   private let disk: any DiskPort
   private let directory: String
   private let names: DirectoryNames
@@ -61,6 +63,8 @@ final class CheckpointStore: Sendable {
     tables.removedTombstones = try Self.read(LogDirectoryFile.removedTombstones, disk, directory, &notices)
     tables.mayMissGaps = tables.recoveryPoints.isChanged || tables.compactedEnds.isChanged || tables.gapsEnds.isChanged
     let gapsFile = try onDisk { () throws(DiskError) in try disk.kind(of: directory + "/" + LogDirectoryFile.gapsEnds) }
+    let pointsFile: String = directory + "/" + LogDirectoryFile.recoveryPoints
+    self.hadFiles = try onDisk { () throws(DiskError) in gapsFile == nil ? try disk.kind(of: pointsFile) : gapsFile } != nil
     if gapsFile == nil || tables.gapsEnds.isChanged {
       // Another broker has written these logs, Apache Kafka perhaps, or the file is damaged: they may have gaps as far as they go.
       tables.gapsEnds = Table(offsets: tables.recoveryPoints.offsets, isChanged: true)
@@ -87,6 +91,7 @@ final class CheckpointStore: Sendable {
     return Table(offsets: offsets)
   }
 
+  func lists(_ partition: TopicPartition) -> Bool { self.entries(of: partition).contains { $0 != nil } }
   func recoveryPoint(of partition: TopicPartition) -> Offset { self.tables.withLock { $0.recoveryPoints.offsets[partition] ?? .zero } }
   func logStartOffset(of partition: TopicPartition) -> Offset { self.tables.withLock { $0.logStartOffsets.offsets[partition] ?? .zero } }
   func highWatermark(of partition: TopicPartition) -> Offset? { self.tables.withLock { $0.highWatermarks.offsets[partition] } }
@@ -236,23 +241,39 @@ final class CheckpointStore: Sendable {
     }
   }
 
-  /// Takes over what another directory's checkpoints say of a partition.
-  func adopt(_ partition: TopicPartition, from other: CheckpointStore) throws(StorageError) {
-    let offsets = other.tables.withLock { tables in
+  static var entryCount: Int { 6 }
+
+  /// All that the files have of a partition, for `replace`.
+  func entries(of partition: TopicPartition) -> [Offset?] {
+    self.tables.withLock { tables in
       [tables.recoveryPoints, tables.logStartOffsets, tables.highWatermarks, tables.compactedEnds, tables.gapsEnds]
         .map { $0.offsets[partition] } + [tables.removedTombstones.offsets[partition]]
     }
-    let removalCount: Int64 = other.removalCount(of: partition)
+  }
+
+  /// For a log that comes from elsewhere. It may have gaps anywhere, and any record that it lacks may have been a tombstone.
+  static func entries(ofForeignLogWithGapsBelow end: Offset) -> [Offset?] {
+    [.zero, nil, nil, nil, Self.unknownGapsEnd, end > .zero ? end : nil]
+  }
+
+  /// Durably. The partition is listed afterwards, even without any entry.
+  func replace(_ partition: TopicPartition, with entries: [Offset?]) throws(StorageError) {
     self.tables.withLock { tables in
-      tables.removalCounts[partition] = removalCount
-      tables.recoveryPoints.set(offsets[0], of: partition)
-      tables.logStartOffsets.set(offsets[1], of: partition)
-      tables.highWatermarks.set(offsets[2], of: partition)
-      tables.compactedEnds.set(offsets[3], of: partition)
-      tables.gapsEnds.set(offsets[4], of: partition)
-      tables.removedTombstones.set(offsets[5], of: partition)
+      tables.recoveryPoints.set(entries[0] ?? Offset.zero, of: partition)
+      tables.logStartOffsets.set(entries[1], of: partition)
+      tables.highWatermarks.set(entries[2], of: partition)
+      tables.compactedEnds.set(entries[3], of: partition)
+      tables.gapsEnds.set(entries[4], of: partition)
+      tables.removedTombstones.set(entries[5], of: partition)
     }
     try self.write()
+  }
+
+  /// Takes over what another directory's checkpoints say of a partition.
+  func adopt(_ partition: TopicPartition, from other: CheckpointStore) throws(StorageError) {
+    let removalCount: Int64 = other.removalCount(of: partition)
+    self.tables.withLock { $0.removalCounts[partition] = removalCount }
+    try self.replace(partition, with: other.entries(of: partition))
   }
 
   /// Forgets a partition, durably: one of the same name that comes later must not inherit anything.

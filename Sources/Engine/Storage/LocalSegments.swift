@@ -15,6 +15,8 @@ struct LocalSegments: Sendable {
   var config: LogConfig
   /// The time of an append is later than the system's, which therefore must not date the file. Records can age by that date.
   var isClockBehind: Bool = false
+  /// The records below the offset were written by that time, although a clock that was ahead has dated some of them later.
+  private var seen: (endOffset: Offset, time: Timestamp) = (.zero, .none)
   private(set) var all: [Segment] = []
   /// The offset that the next batch gets.
   private(set) var endOffset: Offset
@@ -351,6 +353,13 @@ struct LocalSegments: Sendable {
     try self.withIndexes(of: index) { segment throws(StorageError) in try segment.timeIndex.last(where: predicate) }
   }
 
+  /// Notices segments whose write time is later than `latest`, the time by the later of two clocks.
+  mutating func noteTime(_ latest: Timestamp) {
+    if self.all.indices.contains(where: { self.all[$0].lastTouched > latest && !self.wasSeen($0) }) { self.seen = (self.endOffset, latest) }
+  }
+
+  private func wasSeen(_ index: Int) -> Bool { self.seen.time != .none && self.endOffset(of: index) <= self.seen.endOffset }
+
   /// For retention and compaction. A segment whose records have no timestamps counts as old as its last write.
   mutating func summaries(withTimestamps: Bool) throws(StorageError) -> [SegmentSummary] {
     var summaries: [SegmentSummary] = []
@@ -364,6 +373,7 @@ struct LocalSegments: Sendable {
       summaries.append(
         SegmentSummary(baseOffset: self.all[index].baseOffset, byteCount: self.all[index].byteCount, largestTimestamp: largest))
       summaries[index].writeTime = self.all[index].lastTouched
+      if self.wasSeen(index) { summaries[index].seenTime = self.seen.time }
     }
     return summaries
   }

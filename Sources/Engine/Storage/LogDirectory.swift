@@ -102,6 +102,7 @@ public final class LogDirectory: Sendable {
       path: path, disk: disk, metaProperties: metaProperties, marker: markerText, synced: synced, files: files, checkpoints: checkpoints,
       names: names, lock: lock, fileSystem: fileSystem, external: external, notices: notices, writeAhead: writeAhead, replay: replay,
       mutant: mutant)
+    MovedLog.markUnlisted(in: store)
     store.keepKafkaFormat(isAdopted)
     if isAdopted { store.noteKafkaOrigin() }
     if markerText == nil {
@@ -246,6 +247,11 @@ public final class LogDirectory: Sendable {
     try onDisk { () throws(DiskError) in try self.writeAhead.revoke(partition, topicID: topicID) }
   }
 
+  /// Drops the waiting write-ahead entries of the partitions that the node no longer has. Blocks.
+  public func discardWriteAhead(keeping isWanted: (TopicPartition) -> Bool) throws(StorageError) {
+    try self.replay.discardDeleted(in: self, isWanted: isWanted)
+  }
+
   func noteFailure() { self.hasFailed.withLock { $0 = true } }
 
   func noteLogNotice() { self.hasLogNotices.store(true, ordering: .releasing) }
@@ -266,6 +272,8 @@ public final class LogDirectory: Sendable {
   public func writeCheckpoints(ifListing deleted: TopicPartition) throws(StorageError) {
     if self.checkpoints.isStillWritten(deleted) { try self.checkpoints.write() }
   }
+
+  public func hasCheckpoints(of partition: TopicPartition) -> Bool { self.checkpoints.lists(partition) }
 
   /// Drops the checkpoints of a log that an earlier process deleted. The files follow with the next write.
   public func forgetCheckpoints(of deleted: TopicPartition) { try? self.checkpoints.forget(deleted, writes: false) }

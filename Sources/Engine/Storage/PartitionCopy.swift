@@ -113,5 +113,9 @@ public struct PartitionCopy: Sendable {
   /// Removes what was copied. Blocks.
   public func abandon() throws(DiskError) {
     if try self.target.disk.kind(of: self.path) != nil { try self.target.disk.removeTree(self.path) }
+    // They would apply to the log if an operator moved it here.
+    if self.target.checkpoints.lists(self.partition), try self.target.disk.kind(of: self.target.directory(of: self.partition)) == nil {
+      try? self.target.checkpoints.forget(self.partition)
+    }
   }
 }

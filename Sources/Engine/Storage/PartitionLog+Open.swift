@@ -23,9 +23,10 @@ extension PartitionLog {
   /// - Parameter topicID: of the topic it belongs to, written where the log's making did not come to it, or was never made durable.
   /// - Parameter forcesRecovery: checks the log even if its directory was closed cleanly.
   /// - Parameter mustBeComplete: throws `incomplete` if synced records are missing, and keeps the checkpoints that show it.
+  /// - Parameter mustHaveStart: throws `startMissing` if its first segments are gone.
   public static func open(
     in store: LogDirectory, topicPartition: TopicPartition, topicID: KafkaUUID? = nil, config: LogConfig, now: Timestamp,
-    forcesRecovery: Bool = false, mustBeComplete: Bool = false, report: inout RecoveryReport
+    forcesRecovery: Bool = false, mustBeComplete: Bool = false, mustHaveStart: Bool = false, report: inout RecoveryReport
   ) throws(StorageError) -> PartitionLog {
     let placement = try store.locate(topicPartition)
     // Replaying into a log without segments would discard the entries.
@@ -51,6 +52,12 @@ extension PartitionLog {
     var log = PartitionLog(
       topicPartition: topicPartition, topicID: topicID, store: store, segments: segments, logStartOffset: checkpointedStart,
       leaderEpochs: epochs ?? LeaderEpochCache(), producers: ProducerTable(), snapshots: files.snapshots)
+    let notedBase: Offset? = files.hasFirstSegmentFile ? try log.notedFirstSegment() : nil
+    if mustHaveStart, !files.isBeingEmptied, let base = files.logs.first, let expected = notedBase.map({ max($0, checkpointedStart) }),
+      expected < base
+    {
+      throw .startMissing(path: directory, offsets: expected..<base)
+    }
     if hasExternalSegment { log.durability.noteExternal() }
     if segments.all.last?.sealed != nil {
       // The one behind it is lost: the log goes on in a new one.
@@ -59,7 +66,9 @@ extension PartitionLog {
     }
     if segments.all.isEmpty {
       let reached = max(recoveryPoint, store.checkpoints.highWatermark(of: topicPartition) ?? .zero)
-      if mustBeComplete, reached > checkpointedStart { throw .incomplete(path: directory, logEndOffset: .zero, syncedOffset: reached) }
+      if mustBeComplete, reached > checkpointedStart, !files.isBeingEmptied {
+        throw .incomplete(path: directory, logEndOffset: .zero, syncedOffset: reached)
+      }
       // The directory was made, and the process stopped before the log was.
       try log.addSegment(now: now)
       log.durability.requireSync(of: directory, in: store.path)
@@ -92,7 +101,7 @@ extension PartitionLog {
       try log.openRemotePart(hasFile: files.hasRemoteSummary, storedEpochs: epochs ?? LeaderEpochCache(), report: &report)
     }
     log.isDownloading = files.hasDownloadMarker
-    if files.isBeingEmptied { try log.finishEmptying(at: log.logStartOffset, now: now) }
+    if files.isBeingEmptied { try log.resumeEmptying(now: now) }
     if log.logStartOffset > log.logEndOffset {
       // The records up to there were deleted, and some of them lost besides: their offsets are not given again.
       try log.truncateFully(to: log.logStartOffset, now: now)
@@ -111,6 +120,7 @@ extension PartitionLog {
     try store.checkpoints.lower(
       topicPartition, recoveryPoint: log.logEndOffset, logStartOffset: log.logStartOffset,
       keepsGapsEnd: config.compaction != nil || log.compactionMarks != nil)
+    if notedBase != log.segments.baseOffset, notedBase != nil || log.segments.count > 1 { log.noteFirstSegment() }
     log.segments.finishOpening()
     log.durability.finishOpening(start: log.localLogStartOffset, end: log.logEndOffset)
     if let topicID { try log.completeMetadata(topicID) }
@@ -145,6 +155,7 @@ struct DirectoryContents {
   var hasRemoteSummary: Bool = false
   var isBeingEmptied: Bool = false
   var hasDownloadMarker: Bool = false
+  var hasFirstSegmentFile: Bool = false
 
   /// Lists the directory, and removes what an interrupted deletion or replacement left.
   init(of directory: String, on disk: any DiskPort, report: inout RecoveryReport) throws(StorageError) {
@@ -169,6 +180,8 @@ struct DirectoryContents {
         self.hasRemoteSummary = true
       } else if entry.name == LogFileName.emptyingMarker {
         self.isBeingEmptied = true
+      } else if entry.name == LogFileName.firstSegment {
+        self.hasFirstSegmentFile = true
       } else if entry.name == LogFileName.downloadMarker {
         self.hasDownloadMarker = true
       } else if !LogFileName.isBrokerFile(entry.name), entry.name != LogFileName.emptyingMarker + LogFileName.temporarySuffix {

@@ -42,7 +42,7 @@ extension PartitionLog {
 
   /// Replaces the log with one that has only these remote records. A crash on the way leaves it empty at offset 0. Blocks.
   public mutating func restart(after summary: RemoteLogSummary, producers: [UInt8]?, now: Timestamp) throws(StorageError) {
-    try self.truncateFully(to: .zero, now: now)
+    try self.restart(at: .zero, now: now)
     let (disk, end): (any DiskPort, Offset) = (self.store.disk, summary.endOffset)
     do throws(StorageError) {
       try self.segments.removeAll(restartingAt: end)

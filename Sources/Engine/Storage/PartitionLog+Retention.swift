@@ -37,34 +37,43 @@ public struct SegmentRemoval: Sendable {
 /// What retention is about to remove, and what must be durable before.
 public struct RetentionTicket: Sendable {
   let generation: UInt64
+  let gate: SnapshotGate
   let segments: [(baseOffset: Offset, reason: RetentionRule.Reason)]
   let checkpoint: CheckpointTicket?
   /// For a log that is or was tiered: what it knows of the records below the first segment that stays.
-  var remote: (summary: RemoteLogSummary, file: RemoteSummaryFile, gate: SnapshotGate)?
+  var remote: (summary: RemoteLogSummary, file: RemoteSummaryFile)?
   /// Only the segments say which leader epochs their records have, so not even a full disk deletes them without the summary.
   var needsSummary: Bool = false
   /// Nor without the producer snapshot: after a crash, a retried batch would be stored twice.
   var needsSnapshot: Bool = false
   var rebuild: SnapshotRebuild?
+  var firstSegment: FirstSegmentFile?
 
   /// It removes nothing, and only makes a producer snapshot that the next ticket needs.
   public var isPreparation: Bool { self.rebuild != nil }
 
   /// Writes the producers of what goes. Blocks: on the background lane. False if the disk is full, and the segments can go anyway.
   public func run() throws(DiskError) -> Bool {
-    try self.rebuild?.run()
+    do throws(DiskError) { try self.rebuild?.run() } catch {
+      // A truncation may have taken its segments.
+      if self.gate.generation == self.generation { throw error }
+    }
+    if let file = self.firstSegment {
+      try self.gate.pass(self.generation) { () throws(DiskError) in try file.remove() }
+      try self.gate.syncing { () throws(DiskError) in try file.disk.syncDirectory(file.directory) }
+    }
     var mayDelete = !self.needsSummary
     do throws(DiskError) {
-      if let (summary, file, gate) = self.remote {
-        try gate.pass(self.generation) { () throws(DiskError) in try file.write(summary) }
-        try gate.syncing { () throws(DiskError) in try file.disk.syncDirectory(file.directory) }
+      if let (summary, file) = self.remote {
+        try self.gate.pass(self.generation) { () throws(DiskError) in try file.write(summary) }
+        try self.gate.syncing { () throws(DiskError) in try file.disk.syncDirectory(file.directory) }
         mayDelete = true
       }
       try self.checkpoint?.run()
       return true
     } catch {
       if self.needsSnapshot { throw error }
-      guard mayDelete, error.kind == .noSpace, (self.checkpoint?.gate ?? self.remote?.gate)?.hasFailedSync != true else { throw error }
+      guard mayDelete, error.kind == .noSpace, !self.gate.hasFailedSync else { throw error }
       return false
     }
   }
@@ -122,6 +131,9 @@ public struct DirectoryRemoval: Sendable {
 }
 
 extension PartitionLog {
+  /// Lets local retention count from now for the segments that a clock has dated later than `latest`. They would fill the disk until then.
+  public mutating func noteTime(_ latest: Timestamp) { if self.isTiered { self.segments.noteTime(latest) } }
+
   /// Decides which segments retention no longer keeps. Nil if there are none. May read the time indexes of segments for the first
   /// time, and may roll the active segment: on the background lane. The ticket's `run` comes next, without the owner's lock.
   ///
@@ -157,7 +169,7 @@ extension PartitionLog {
     let needsSnapshot: Bool = self.lacksSnapshot(atSegment: decision.reasons.count)
     if needsSnapshot, !self.producers.snapshots.has(self.segments[decision.reasons.count].baseOffset) {
       let rebuild: SnapshotRebuild = SnapshotRebuild(before: decision.reasons.count, self.producers, self.segments)
-      return RetentionTicket(generation: self.gate.generation, segments: [], checkpoint: nil, rebuild: rebuild)
+      return RetentionTicket(generation: self.gate.generation, gate: self.gate, segments: [], checkpoint: nil, rebuild: rebuild)
     }
     var checkpoint: CheckpointTicket?
     if !self.producers.snapshots.pending.isEmpty {
@@ -166,14 +178,15 @@ extension PartitionLog {
       }
     }
     var ticket = RetentionTicket(
-      generation: self.gate.generation, segments: zip(self.segments.all, decision.reasons).map { ($0.baseOffset, $1) },
+      generation: self.gate.generation, gate: self.gate, segments: zip(self.segments.all, decision.reasons).map { ($0.baseOffset, $1) },
       checkpoint: checkpoint, needsSnapshot: needsSnapshot)
+    ticket.firstSegment = self.firstSegmentFile
     guard self.isTiered || self.start.keepsSummary else { return ticket }
     let end = self.segments[decision.reasons.count].baseOffset
     var summary = self.isTiered ? self.remoteSummary(upTo: end) : RemoteLogSummary(startingAt: end)
     for segment in summaries[..<decision.reasons.count] { summary.maxTimestamp = max(summary.maxTimestamp, segment.largestTimestamp) }
     self.start.keepsSummary = true
-    ticket.remote = (summary, self.summaryFile, self.gate)
+    ticket.remote = (summary, self.summaryFile)
     ticket.needsSummary = self.epochs.isUnwritten
     return ticket
   }
@@ -197,9 +210,13 @@ extension PartitionLog {
     if let checkpoint = ticket.checkpoint { self.completeCheckpoint(checkpoint, failed: !isCheckpointed) }
     let count = ticket.segments.count
     guard isWanted, count < self.segments.count, zip(self.segments.all, ticket.segments).allSatisfy({ $0.baseOffset == $1.baseOffset })
-    else { return nil }
+    else {
+      self.noteFirstSegment()
+      return nil
+    }
     let removed = self.segments.takeFirst(count)
     let firstBase = self.segments.baseOffset
+    if self.segments.count > 1 { self.noteFirstSegment() }
     if let summary = ticket.remote?.summary, summary.startOffset < firstBase {
       self.start.dropLocal(summary)
       self.durability.noteLogStart(firstBase)

@@ -57,11 +57,37 @@ extension PartitionLog {
     if offset > self.logStartOffset, offset >= self.compactedEnd { return try self.truncate(to: offset, now: now) }
     let start: Offset = min(offset, self.logStartOffset)
     if self.compactedEnd == .zero { return try self.truncateFully(to: start, now: now) }
+    try self.emptyAtomically(at: start, marker: "", now: now)
+  }
+
+  /// Like `truncateFully`, for a follower. If its log has reached `offset`, it may be electable, so a crash must not leave a shorter one.
+  /// Nor a part of a compacted one, which would pass for its intact beginning.
+  public mutating func restart(at offset: Offset, now: Timestamp) throws(StorageError) {
+    let hasReached: Bool = offset > self.logStartOffset && offset <= self.logEndOffset
+    guard hasReached || self.compactedEnd > .zero || self.isIncompleteCopy else { return try self.truncateFully(to: offset, now: now) }
+    try self.emptyAtomically(at: offset, marker: "\(offset.rawValue)\n", now: now)
+  }
+
+  /// Finishes what a crash has interrupted.
+  mutating func resumeEmptying(now: Timestamp) throws(StorageError) {
+    let text: String? = try onDisk { () throws(DiskError) in
+      try SmallFile.readText(self.directory + "/" + LogFileName.emptyingMarker, on: self.store.disk)
+    }
+    try self.finishEmptying(at: text.flatMap(LogFileName.offset(inEmptyingMarker:)) ?? self.logStartOffset, now: now)
+  }
+
+  private mutating func emptyAtomically(at start: Offset, marker: String, now: Timestamp) throws(StorageError) {
     try self.requireOnline()
+    let (path, disk): (String, any DiskPort) = (self.directory + "/" + LogFileName.emptyingMarker, self.store.disk)
+    // If this fails, as on a full disk, the log is as before.
+    try onDisk { () throws(DiskError) in
+      try SmallFile.stage(path, with: Array(marker.utf8), on: disk)
+      try disk.open(path + LogFileName.temporarySuffix, .readWrite).sync()
+    }
     do throws(StorageError) {
       try onDisk { () throws(DiskError) in
-        try SmallFile.replace(self.directory + "/" + LogFileName.emptyingMarker, with: [], on: self.store.disk)
-        try self.store.disk.syncDirectory(self.directory)
+        try SmallFile.install(path, on: disk)
+        try disk.syncDirectory(self.directory)
       }
       try self.finishEmptying(at: start, now: now)
     } catch {
@@ -71,7 +97,7 @@ extension PartitionLog {
     }
   }
 
-  mutating func finishEmptying(at offset: Offset, now: Timestamp) throws(StorageError) {
+  private mutating func finishEmptying(at offset: Offset, now: Timestamp) throws(StorageError) {
     try self.truncateFully(to: offset, now: now)
     try onDisk { () throws(DiskError) in
       try self.store.disk.removeFile(self.directory + "/" + LogFileName.emptyingMarker)
@@ -87,6 +113,7 @@ extension PartitionLog {
     try self.lowerCheckpoints(end: offset, recoveryPoint: .zero)
     let summary = self.isTiered || self.start.keepsSummary ? RemoteLogSummary(startingAt: offset) : nil
     do {
+      try self.store.forgetFirstSegment(of: self.topicPartition)
       try self.producers.snapshots.removeFiles { _ in true }
       try self.segments.removeAll(restartingAt: offset)
       if let summary {

@@ -24,6 +24,8 @@ public enum StorageError: Error, Hashable, Sendable, CustomStringConvertible {
   case notFound(path: String)
   /// The log ends before records that were synced to it: its files were removed, truncated or replaced by an old copy.
   case incomplete(path: String, logEndOffset: Offset, syncedOffset: Offset)
+  /// The files of the log's first segments were lost, or removed by hand.
+  case startMissing(path: String, offsets: Range<Offset>)
   /// Another process has the log directory.
   case directoryInUse(path: String)
   case wrongCluster(path: String, found: String, expected: String)
@@ -56,7 +58,7 @@ public enum StorageError: Error, Hashable, Sendable, CustomStringConvertible {
   public var errorCode: ErrorCode {
     switch self {
     case .disk, .offline, .alreadyExists, .notFound, .incomplete, .directoryInUse, .wrongCluster, .wrongNode, .unusableDirectory,
-      .invalidFile:
+      .invalidFile, .startMissing:
       .kafkaStorageError
     case .offsetOutOfRange: .offsetOutOfRange
     case .producer(.invalidProducerEpoch): .invalidProducerEpoch
@@ -91,6 +93,9 @@ public enum StorageError: Error, Hashable, Sendable, CustomStringConvertible {
     case .alreadyExists(let path): "\(path) already exists"
     case .notFound(let path): "there is no log at \(path)"
     case .incomplete(let path, let end, let synced): "the log in \(path) ends at offset \(end), but had reached offset \(synced)"
+    case .startMissing(let path, let offsets):
+      "the log in \(path) lacks the segments of offsets \(offsets.lowerBound) to \(offsets.upperBound + -1). It is copied again if the "
+        + "broker starts while another one leads the partition"
     case .directoryInUse(let path):
       "log directory \(path) is used by another process: stop it, or start with another data directory"
     case .wrongCluster(let path, let found, let expected):

@@ -14,6 +14,8 @@ public enum StorageNotice: Hashable, Sendable, CustomStringConvertible {
   /// What had been synced is damaged there. It stays, and cannot be read.
   case syncedDataDamaged(path: String, position: Int64, offsets: Range<Offset>, defect: RecoveryScan.Defect)
   case strangeEntry(path: String, reason: String)
+  case checkpointsMoved(path: String, from: String)
+  case checkpointsMissing(path: String)
   case writeAheadDiscarded(path: String)
   case writeAheadDamaged(path: String)
   case fileSystemSyncFailed(path: String, cause: DiskError)
@@ -41,6 +43,9 @@ public enum StorageNotice: Hashable, Sendable, CustomStringConvertible {
       "\(path): outdated write-ahead log removed, because a broker without one has used the directory since"
     case .fileSystemSyncFailed(let path, let cause):
       "\(path): \(cause). The error can be another program's, so each log is synced separately until the next restart; check the disk"
+    case .checkpointsMoved(let path, let source): "\(path): the log was moved here, so its checkpoints were taken over from \(source)"
+    case .checkpointsMissing(let path):
+      "\(path): the log has no checkpoints, so all of it is checked; records that were deleted from its first segment can be read again"
     case .linkTargetKept(let path, let target):
       "\(path): removed the symbolic link of a deleted replica; its files remain in \(target)"
     case .strangeEntry(let path, let reason): "\(path): ignored, \(reason)"

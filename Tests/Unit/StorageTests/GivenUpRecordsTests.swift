@@ -67,6 +67,37 @@ import VirtualWorld
     #expect(faulty.log.logEndOffset == Offset(end))
   }
 
+  @Test(arguments: [false, true]) func aCrashWhileItRestartsAtItsEndKeepsThatEnd(losesPower: Bool) throws {
+    for changeCount in 0..<200 {
+      var faulty = try self.committedLog(keys: "abc")
+      faulty.disk.failPower(afterChanges: changeCount)
+      if (try? faulty.log.restart(at: Offset(3), now: Timestamp(9))) != nil { return #expect(changeCount > 5) }
+      if losesPower { faulty.disk.losePower(modes: [.all]) } else { faulty.disk.killProcess() }
+      try faulty.reopen()
+      #expect(faulty.log.logEndOffset == Offset(3) && [0, 3].contains(faulty.log.logStartOffset.rawValue), "after \(changeCount) changes")
+    }
+    Issue.record("it was never emptied")
+  }
+
+  @Test func aCrashWhileACompactedLogRestartsLeavesNoPartOfIt() throws {
+    for changeCount in 0..<200 {
+      var faulty = try self.compactedLog()
+      faulty.disk.failPower(afterChanges: changeCount)
+      if (try? faulty.log.restart(at: .zero, now: Timestamp(9))) != nil { return #expect(changeCount > 5) }
+      faulty.disk.killProcess()
+      try faulty.reopen()
+      #expect([0, 4].contains(faulty.log.logEndOffset.rawValue), "after \(changeCount) changes")
+    }
+    Issue.record("it was never emptied")
+  }
+
+  @Test func aLogThatHasNoRoomToRestartStaysAsItWas() throws {
+    var faulty = try self.committedLog(keys: "abc")
+    faulty.disk.setCapacity(faulty.disk.usedByteCount)
+    #expect(throws: StorageError.self) { try faulty.log.restart(at: Offset(3), now: Timestamp(9)) }
+    #expect(faulty.log.state == .online && faulty.log.logStartOffset == .zero)
+  }
+
   @Test(arguments: [false, true]) func aCrashWhileItIsEmptiedLeavesNoPartOfIt(losesPower: Bool) throws {
     for changeCount in 0..<200 {
       var faulty = try self.compactedLog()

@@ -33,6 +33,24 @@ struct RemoteBoundaryTests {
     [faulty.log.logStartOffset, faulty.log.localLogStartOffset, faulty.log.logEndOffset].map(\.rawValue)
   }
 
+  @Test func segmentsThatAClockDatedAheadAgeLocallyFromWhenThatIsSeen() throws {
+    var config = LogConfig(segmentBytes: 100)
+    config.tiering = LogTiering(localBytes: nil, localAge: .seconds(10))
+    var faulty = try FaultyLog(config, seed: 1)
+    let ahead: Int64 = 1_000_000_000
+    for _ in 0..<3 { try faulty.log.append(makeBatch(values: [[1]], baseTimestamp: ahead), now: ahead) }
+    try faulty.log.flush()
+    func localStart(at time: Int64) throws -> Int64 {
+      faulty.log.noteTime(Timestamp(time))
+      while let ticket = try faulty.log.beginRetention(highWatermark: Offset(3), uploadedEnd: Offset(2), now: Timestamp(time)) {
+        try faulty.log.completeRetention(ticket, isCheckpointed: try ticket.run())?.mark()
+      }
+      return faulty.log.localLogStartOffset.rawValue
+    }
+    #expect(try [5_000, 15_000, 15_001].map(localStart) == [0, 0, 2])
+    #expect(faulty.log.logStartOffset == .zero)
+  }
+
   @Test(arguments: [false, true]) func aSnapshotThatACrashLostIsMadeAgainBeforeItsSegmentGoes(checkpoints: Bool) throws {
     var faulty = try self.tiered()
     faulty.disk.killProcess()

@@ -95,6 +95,33 @@ final class StrayLogs: Sendable {
     throw .offline(path: "\(failed)/\(name)", reason: "its log may be in this offline directory; repair it or remove it from log.dirs")
   }
 
+  /// Before a log is opened: an operator may have moved it. Blocks.
+  func settleMove(
+    of name: TopicPartition, _ topicID: KafkaUUID, assigned: KafkaUUID, isHeld: Bool = false, isCompacted: Bool = false
+  ) throws(StorageError) {
+    let home: ServedDirectory = self.directories.home(of: name)
+    let others: [ServedDirectory] = self.others(than: home)
+    let notice: StorageNotice? = try MovedLog(name, in: home.store, others: others.map(\.store)).settle(
+      topicID: topicID, assigned: self.directories[assigned]?.store, isForeign: isHeld || assigned == .lostDirectory,
+      isCompacted: isCompacted
+    ) { store in others.contains { $0.store === store && $0.leftovers.predecessors(of: name, topicID).isEmpty } }
+    if let notice { self.node.events.record(.storageNotice(notice)) }
+  }
+
+  /// After a log is created, and before it gets records. Blocks.
+  func claim(_ name: TopicPartition, for home: ServedDirectory, assigned: KafkaUUID) throws(StorageError) {
+    let others: [LogDirectory] = self.others(than: home).map(\.store)
+    let isAnyOffline: Bool =
+      !self.directories.former.isEmpty || !self.directories.missing.isEmpty || others.count + 1 < self.directories.forPartitions.count
+    // Without checkpoints of its own, `settleMove` would take it for the lost directory's log, and accept the gaps of a power loss.
+    try MovedLog(name, in: home.store, others: others)
+      .claim(from: self.directories[assigned]?.store, isAnyOffline: isAnyOffline || assigned == .lostDirectory)
+  }
+
+  private func others(than home: ServedDirectory) -> [ServedDirectory] {
+    self.directories.forPartitions.filter { $0 !== home && !$0.health.hasFailed }
+  }
+
   /// Before a log is opened or made. A twin that cannot go does no harm if the controller knows of `home`, or if it is another topic's.
   func setTwinsAside(
     of partition: TopicPartition, _ topicID: KafkaUUID, in home: ServedDirectory, assigned: KafkaUUID
@@ -109,7 +136,7 @@ final class StrayLogs: Sendable {
   func setTwinsAside(
     of partition: TopicPartition, in home: ServedDirectory, mayStay: (ServedDirectory) -> Bool
   ) throws(StorageError) {
-    for other in self.directories.forPartitions where other !== home && !other.health.hasFailed {
+    for other in self.others(than: home) {
       let path = other.store.directory(of: partition)
       var isThere = false
       do throws(DiskError) {

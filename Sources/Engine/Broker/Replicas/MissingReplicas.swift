@@ -67,11 +67,25 @@ final class MissingReplicas: Sendable {
   }
 
   /// Holds a replica whose log was found, but lacks records. Nil for any other error.
-  func hold(_ name: TopicPartition, _ topicID: KafkaUUID, ifIncomplete error: StorageError) -> HeldReplica? {
-    guard case .incomplete(_, let end, _) = error else { return nil }
+  func hold(_ name: TopicPartition, _ topicID: KafkaUUID, ifIncomplete error: StorageError, isElectable: Bool) -> HeldReplica? {
+    let end: Offset
+    switch error {
+    case .incomplete(_, let logEnd, _): end = logEnd
+    case .startMissing(_, let offsets) where isElectable: end = offsets.upperBound
+    default: return nil
+    }
     self.assignments.tell(TopicIDPartition(topicID, name.partition), isIn: .lostDirectory)
     self.node.events.record(.replicaHeld(name, node: self.node.config.nodeID, reason: error.description))
     return HeldReplica(log: .lost, reason: error.description, foundIn: end > .zero ? self.directories.home(of: name).path : nil)
+  }
+
+  /// Accepts that a held replica may lack its first segments. Returns false if that has failed. Blocks.
+  func giveUpStart(of name: TopicPartition) -> Bool {
+    do throws(StorageError) { try self.directories.home(of: name).store.forgetFirstSegment(of: name) } catch {
+      self.node.events.record(.backgroundWorkFailed(what: "giving up \(name)", cause: error))
+      return false
+    }
+    return true
   }
 
   /// Whether a replica that was held may be opened now. If so, the caller has to open it. `permits.ask` has to follow.

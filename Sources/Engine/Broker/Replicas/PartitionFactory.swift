@@ -1,5 +1,6 @@
 import ConfigCore
 import Environment
+import LogCore
 import Metadata
 import Model
 import Replication
@@ -73,23 +74,35 @@ final class PartitionFactory: Sendable {
       do throws(DiskError) { try self.strays.setAside(partition, in: directory, reason: objection) } catch { throw .disk(error) }
       log = try create()
     }
+    try self.strays.claim(partition, for: directory, assigned: assigned)
     self.node.events.record(.partitionCreated(partition, topicID: topicID))
     return self.partition(of: log, in: directory, topicID, image, settings, highWatermark: nil)
   }
 
   /// Opens a partition's log; `assignRole` has to follow.
   func loadLog(
-    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ config: TopicConfig, mustBeComplete: Bool = false
+    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ config: TopicConfig, mustBeComplete: Bool = false,
+    isStarting: Bool = false
   ) throws(StorageError) -> Partition {
     let settings = self.topicSettings.settings(config)
     let directory = self.directories.home(of: partition)
+    let assigned: KafkaUUID = image.directory(of: self.node.config.nodeID)
+    try self.strays.settleMove(of: partition, topicID, assigned: assigned, isCompacted: settings.log.compaction != nil)
     var report = RecoveryReport(topicPartition: partition, wasClean: true, recoveryPoint: .zero)
     let log: PartitionLog
     do throws(StorageError) {
       log = try PartitionLog.open(
         in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log,
-        now: self.replicator.lease.timestamp(self.node.environment), mustBeComplete: mustBeComplete, report: &report)
+        now: self.replicator.lease.timestamp(self.node.environment), mustBeComplete: mustBeComplete,
+        mustHaveStart: image.assignedReplicas.count > 1, report: &report)
     } catch {
+      // A replica that has served may be in the ISR, or on its way there, whatever the image says. An empty log would be elected.
+      let mayStartOver: Bool = assigned == .lostDirectory || isStarting && image.hasLeader && image.leader != self.node.config.nodeID
+      if case .startMissing(_, let offsets) = error, !mustBeComplete, mayStartOver {
+        let reason: String = "it lacks the segments of offsets \(offsets.lowerBound) to \(offsets.upperBound + -1), and is copied again"
+        do throws(DiskError) { try self.strays.setAside(partition, in: directory, reason: reason) } catch { throw .disk(error) }
+        return try self.createLog(partition, topicID, image, config)
+      }
       // What was cut is cut, and the next try does not find it any more.
       if report.removedByteCount > 0 || !report.notices.isEmpty { self.node.events.record(.logRecovered(report)) }
       throw error

@@ -1,5 +1,6 @@
 import ConfigCore
 import Environment
+import LogCore
 import Metadata
 import Model
 import Storage
@@ -94,7 +95,17 @@ final class PartitionLoader: Sendable {
     }
     let held = self.missing.survey(image, found: present.union(unreadable.keys))
     let lost: [TopicPartition] = held.keys.filter { !present.contains($0) }
-    for (listing, directory) in listings { self.remover.forgetDeleted(listing, in: directory, except: lost) }
+    for (listing, directory) in listings {
+      // A log that was moved from here still needs its checkpoints.
+      let moved: [TopicPartition] = listing.deleted.compactMap { LogFileName.partition(ofDeletedDirectory: $0) }.filter { name in
+        guard present.contains(name), let id = image.topic(name.topic)?.id else { return false }
+        if directory.store.wasClosedCleanly { return true }
+        return directory.leftovers.predecessors(of: name, id).isEmpty && !self.directories.home(of: name).store.hasCheckpoints(of: name)
+      }
+      self.remover.forgetDeleted(listing, in: directory, except: lost + moved)
+      // If that fails, the next clean stop drops them.
+      try? directory.store.discardWriteAhead { present.contains($0) || held[$0] != nil || listing.partitions.contains($0) }
+    }
     if held.isEmpty { self.directories.forgetReplaced() }
     self.remover.removeLeftovers(deleted)
     prepare()
@@ -124,16 +135,24 @@ final class PartitionLoader: Sendable {
     let partition = topic.partitions[index]
     guard partition.isReplica(self.node.config.nodeID) else { return .elsewhere }
     let name = TopicPartition(topic.name, PartitionID(Int32(index)))
-    if let replica = held[name] { return .held(replica) }
+    let assigned = partition.directory(of: self.node.config.nodeID)
+    if let replica = held[name] {
+      do throws(StorageError) {
+        if replica.log == .found { try self.strays.settleMove(of: name, topic.id, assigned: assigned, isHeld: true) }
+        return .held(replica)
+      } catch {
+        self.node.events.record(.partitionOffline(name, cause: error))
+        return .offline(canPass: false)
+      }
+    }
     if let error = unreadable[name] { return .offline(canPass: error.canPass) }
-    let hold = { (error: StorageError) in self.missing.hold(name, topic.id, ifIncomplete: error) }
+    let mustBeComplete = self.missing.mustBeComplete(partition, in: image)
+    let hold = { (error: StorageError) in self.missing.hold(name, topic.id, ifIncomplete: error, isElectable: mustBeComplete) }
     let slot = self.factory.slot(of: name, hold: hold) { () throws(StorageError) in
       guard present.contains(name) else { return try self.factory.createLog(name, topic.id, partition, config) }
       // One that could not be read or renamed is still there.
-      let assigned = partition.directory(of: self.node.config.nodeID)
       try self.strays.setTwinsAside(of: name, topic.id, in: self.directories.home(of: name), assigned: assigned)
-      let mustBeComplete = self.missing.mustBeComplete(partition, in: image)
-      return try self.factory.loadLog(name, topic.id, partition, config, mustBeComplete: mustBeComplete)
+      return try self.factory.loadLog(name, topic.id, partition, config, mustBeComplete: mustBeComplete, isStarting: true)
     }
     if case .hosted(let hosted) = slot { self.factory.assignRole(hosted, partition, image) }
     return slot

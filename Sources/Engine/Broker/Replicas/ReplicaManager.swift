@@ -410,7 +410,9 @@ final class ReplicaManager: Sendable {
 
   /// Opens these held replicas with the log that was found, or an empty one. `done` receives those that were held.
   func giveUp(_ partitions: Set<TopicPartition>, done: @escaping @Sendable ([TopicPartition]) -> Void) {
-    self.node.environment.submit(to: .partitions) { done(self.release { name, _, _, _ in partitions.contains(name) }) }
+    self.node.environment.submit(to: .partitions) {
+      done(self.release { name, _, _, _ in partitions.contains(name) && self.missing.giveUpStart(of: name) })
+    }
   }
 
   private func release(where isChosen: (TopicPartition, HeldReplica, TopicIDPartition, MetadataImage) -> Bool) -> [TopicPartition] {

@@ -82,7 +82,7 @@ public struct DirectoryExport {
           disk: self.disk, path: directory.path, nodeID: identity.nodeID, clusterID: identity.clusterID, newClusterID: identity.clusterID,
           generator: &generator))
     }
-    for store in stores { try self.closeLogs(of: store, now: now, closed) }
+    for store in stores { try self.closeLogs(of: store, others: stores.filter { $0 !== store }, now: now, closed) }
     try exportMetadata()
     var locks: [any Sendable] = []
     defer { withExtendedLifetime(locks) {} }
@@ -95,7 +95,7 @@ public struct DirectoryExport {
     try self.markers.unblockKafka()
   }
 
-  private func closeLogs(of store: LogDirectory, now: Timestamp, _ closed: ([StorageNotice]) -> Void) throws {
+  private func closeLogs(of store: LogDirectory, others: [LogDirectory], now: Timestamp, _ closed: ([StorageNotice]) -> Void) throws {
     store.keepKafkaFormat(true)
     let listing = try store.list()
     for path in listing.deleted { try self.disk.removeTree(path) }
@@ -104,6 +104,7 @@ public struct DirectoryExport {
       if try store.topicID(of: partition) == nil, partition.topic != TopicName.clusterMetadata {
         try self.requireEmpty(partition, in: store)
       }
+      if let notice = try MovedLog(partition, in: store, others: others).settle(topicID: nil) { notices.append(notice) }
       var (log, report) = try PartitionLog.open(in: store, topicPartition: partition, config: LogConfig(), now: now)
       try log.closeCleanly()
       closed(exchange(&notices, with: []) + report.notices)

@@ -22,11 +22,13 @@ public final class LogRewrite: Sendable {
     case sealing(SealingRound)
   }
 
+  /// It decompresses batches, which then count toward `retention.bytes` at their full size.
+  public let recompresses: Bool
   private let plan: RewritePlan
   private let round: Mutex<Round>
 
-  init(_ plan: RewritePlan, _ round: consuming sending Round) {
-    self.plan = plan
+  init(_ plan: RewritePlan, _ round: consuming sending Round, recompresses: Bool = false) {
+    (self.plan, self.recompresses) = (plan, recompresses)
     self.round = Mutex(round)
   }
 

@@ -145,7 +145,7 @@ extension PartitionLog {
     guard let config = self.sealingConfig, let index = self.segments.index(ofBaseOffset: baseOffset), index < self.segments.activeIndex
     else { return nil }
     let plan = self.rewritePlan(now)
-    return LogRewrite(plan, .sealing(try SealingRound(plan, index, config)))
+    return LogRewrite(plan, .sealing(try SealingRound(plan, index, config)), recompresses: config.recompresses)
   }
 
   /// Remembers a segment that would not have shrunk, until the next start.

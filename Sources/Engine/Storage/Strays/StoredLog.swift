@@ -17,6 +17,8 @@ public struct StoredLog: Sendable {
   public private(set) var latestEpoch: LeaderEpoch = .unknown
   /// Below this offset, some offsets have no record, as after compaction.
   private(set) var gapsEnd: Offset = .zero
+  /// Some of them lie within a segment, where no crash leaves one.
+  private(set) var hasInnerGaps: Bool = false
   public private(set) var isDamaged: Bool = false
   public private(set) var hasUnrelatedFiles: Bool = false
 
@@ -30,7 +32,11 @@ public struct StoredLog: Sendable {
     }
     while let header = try batches.next()?.header {
       let expected: Offset = self.startOffset == nil ? batches.segments.first?.baseOffset ?? .zero : self.endOffset
-      if expected + Int64(header.recordCount) < header.nextOffset { self.gapsEnd = header.nextOffset }
+      if expected + Int64(header.recordCount) < header.nextOffset {
+        self.gapsEnd = header.nextOffset
+        let first: Offset = header.nextOffset + -Int64(header.recordCount)
+        self.hasInnerGaps = self.hasInnerGaps || !batches.segments.contains { $0.baseOffset == first }
+      }
       self.startOffset = self.startOffset ?? header.baseOffset
       self.endOffset = header.nextOffset
       self.latestEpoch = max(self.latestEpoch, header.partitionLeaderEpoch)

@@ -131,12 +131,7 @@ public struct StrayRestoration {
 
   /// The checkpoints come first: those of the replaced log would hide records, or vouch for indexes that nobody has checked.
   private func install(_ source: String, as partition: TopicPartition, in store: LogDirectory, gapsEnd: Offset) throws(StorageError) {
-    try store.checkpoints.forget(partition, writes: false)
-    // Any record that the stray lacks may have been a tombstone.
-    if gapsEnd > .zero { store.checkpoints.noteRemovedTombstones(below: gapsEnd, in: partition) }
-    store.checkpoints.setRecoveryPoint(.zero, of: partition)
-    store.checkpoints.expectGaps(below: CheckpointStore.unknownGapsEnd, in: partition)
-    try store.checkpoints.write()
+    try store.checkpoints.replace(partition, with: CheckpointStore.entries(ofForeignLogWithGapsBelow: gapsEnd))
     try onDisk { () throws(DiskError) in
       let marker: String = "\(source)/\(LogFileName.replacedMarker)"
       if try self.disk.kind(of: marker) != nil { try self.disk.removeFile(marker) }

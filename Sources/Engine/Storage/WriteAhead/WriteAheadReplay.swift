@@ -74,12 +74,9 @@ final class WriteAheadReplay: Sendable {
       do {
         // It needs the entries when its files return.
         if try self.hasLostSegments(partition, in: store) { continue }
-        if let topicID = try store.topicID(of: partition) {
-          try Self.restore(pending[partition, default: []], of: topicID, in: store, synced: synced)
-        } else if try self.disk.kind(of: store.directory(of: partition)) != nil {
-          // Only the cluster metadata can tell which topic the directory belongs to.
-          continue
-        }
+        // Only the cluster metadata can tell which topic the directory belongs to. If it is gone, it may have been moved.
+        guard let topicID = try store.topicID(of: partition) else { continue }
+        try Self.restore(pending[partition, default: []], of: topicID, in: store, synced: synced)
         pending[partition] = nil
       } catch {
         // Opening the log tries again and reports the error.
@@ -112,6 +109,22 @@ final class WriteAheadReplay: Sendable {
   }
 
   func isPending(_ partition: TopicPartition) -> Bool { self.pending.withLock { $0[partition] != nil } }
+
+  /// Replays the entries of a partition whose directory an operator has moved to another log directory.
+  func handOver(_ partition: TopicPartition, topicID: KafkaUUID?, from store: LogDirectory, to target: LogDirectory) throws(StorageError) {
+    let recoveryPoint: Offset = store.checkpoints.recoveryPoint(of: partition)
+    let unsynced: [WriteAheadEntry] = self.pending.withLock { $0[partition] ?? [] }.filter { $0.endOffset > recoveryPoint }
+    try Self.restore(unsynced, of: target.topicID(of: partition) ?? topicID, in: target, synced: true)
+  }
+
+  /// Drops the entries of logs that are gone, and not wanted.
+  func discardDeleted(in store: LogDirectory, isWanted: (TopicPartition) -> Bool) throws(StorageError) {
+    try self.pending.withLock { pending throws(StorageError) in
+      let kept: Entries = pending.filter { isWanted($0.key) || store.checkpoints.lists($0.key) }
+      if kept.count < pending.count { try self.save(kept) }
+      pending = kept
+    }
+  }
 
   /// Call it when every partition was opened or is gone.
   func discardPending() throws(StorageError) {

@@ -1,8 +1,6 @@
 import ArgumentParser
 import ClusterAdmin
 import CommandSupport
-import ConfigCore
-import Controller
 import Environment
 import KafkaClient
 import LogCore
@@ -26,9 +24,9 @@ struct LogSeal: AsyncParsableCommand {
   @OptionGroup var options: OfflineOptions
 
   func run() async throws {
-    try self.options.run { log, now throws in
+    try self.options.run { log, committedEnd, now throws in
       var (count, before, after) = (0, Int64(0), Int64(0))
-      while let base = log.sealingCandidate(highWatermark: log.logEndOffset, now: now), let rewrite = try log.beginSealing(base, now: now),
+      while let base = log.sealingCandidate(highWatermark: committedEnd, now: now), let rewrite = try log.beginSealing(base, now: now),
         case .sealed(let report) = try log.complete(rewrite)
       {
         guard let stored = report.storedByteCount else { continue }
@@ -47,6 +45,9 @@ struct LogCompact: AsyncParsableCommand {
       Takes partition directories (DATA/TOPIC-PARTITION) of a stopped broker. Topic configs come from the broker's metadata log; --config \
       overrides them. A topic without cleanup.policy=compact is rejected. The active segment is skipped.
 
+      The defaults in the broker's configuration file are not read. In a cluster of several nodes, its metadata log may be outdated too. \
+      There, you must pass the values that `apus topic config` shows for cleanup.policy, min.compaction.lag.ms and delete.retention.ms.
+
       Example: apus log compact apus-data/accounts-0
 
       Exit codes: 0 success; 1 failure, with no data lost; 64 usage error.
@@ -63,15 +64,13 @@ struct LogCompact: AsyncParsableCommand {
 
   func run() async throws {
     try self.confirmation.ask("Compact these logs? Older records of each key are deleted.", details: self.options.directories)
-    try self.options.run { log, now throws in
-      guard log.config.compaction != nil else {
-        throw CommandFailure(
-          "the topic's cleanup.policy is not compact, and compaction would delete older records of each key; "
-            + "pass --config cleanup.policy=compact to compact it anyway")
+    try self.options.run(compacts: true) { log, committedEnd, now throws in
+      guard !log.hasRemoteRecords else {
+        throw CommandFailure("some records are only in the object store, and compaction could bring back the keys that they have")
       }
       var (read, written) = (Int64(0), Int64(0))
       var end = Offset(-1)
-      while let candidate = try log.compactionCandidate(highWatermark: log.logEndOffset, now: now), candidate.firstDirtyOffset > end,
+      while let candidate = try log.compactionCandidate(highWatermark: committedEnd, now: now), candidate.firstDirtyOffset > end,
         let rewrite = try log.beginCompaction(candidate, memory: self.memory.byteCount, loadFactor: 0.9, now: now),
         case .compacted(let report) = try log.complete(rewrite)
       {
@@ -92,13 +91,16 @@ struct OfflineOptions: ParsableArguments {
     help: ArgumentHelp("A topic config override; may be repeated.", valueName: "key=value"))
   var config: [PairArgument] = []
 
-  /// Runs `body` on each log, and prints what it says.
-  func run(_ body: (inout PartitionLog, Timestamp) throws -> String) throws {
+  /// Gets a log, the end of its committed records, and the time. Returns what to print.
+  typealias Work = (inout PartitionLog, Offset, Timestamp) throws -> String
+
+  /// Runs `body` on each log.
+  func run(compacts: Bool = false, _ body: Work) throws {
     var hasFailed = false
     var bar = ProgressBar("logs")
     for (index, directory) in self.directories.enumerated() {
       bar.show(index, of: self.directories.count)
-      let result = Result { try self.run(directory, body) }
+      let result = Result { try self.run(directory, compacts: compacts, body) }
       bar.clear()
       do {
         let text = try result.get()
@@ -112,7 +114,7 @@ struct OfflineOptions: ParsableArguments {
     if hasFailed { throw ExitCode.failure }
   }
 
-  private func run(_ directory: String, _ body: (inout PartitionLog, Timestamp) throws -> String) throws -> String {
+  private func run(_ directory: String, compacts: Bool, _ body: Work) throws -> String {
     let parts = directory.split(separator: "/", omittingEmptySubsequences: false).filter { !$0.isEmpty || directory.hasPrefix("/") }
     guard let name = parts.last(where: { !$0.isEmpty }), let partition = LogFileName.partition(ofDirectory: String(name)),
       Descriptor.isDirectory(directory)
@@ -122,17 +124,29 @@ struct OfflineOptions: ParsableArguments {
     if try MigrationMarkers(metadataLogDirectory: data, on: PosixDisk()).keepsKafkaFormat(data) {
       throw CommandFailure("\(data) must stay readable by Kafka: segments are rewritten offline only after `apus migrate finalize`")
     }
-    let config = try self.config(of: partition.topic, in: data)
+    var history = ClusterHistory()
+    if Descriptor.isDirectory(data + "/__cluster_metadata-0") { try MetadataLogFiles(data).replay(into: &history) { _ in } }
+    let configs: OfflineConfigs = try OfflineConfigs(of: partition, history: history, overrides: self.config)
+    let config: LogConfig = compacts ? try configs.forCompaction() : try configs.forSealing()
     let store = try Self.open(data)
     // Also where something fails: the next start checks what there is, then.
     defer { store.unlock() }
     // Only the cluster metadata could rule that out, and it may be in another directory.
     store.noteKafkaOrigin()
     for notice in store.notices { StandardError.line("\(notice)") }
+    if try MovedLog(partition, in: store, others: []).isUnsettled() {
+      throw CommandFailure("\(data) has no checkpoints of this log, which may have been moved here; start and stop the broker first")
+    }
     let now = Timestamp(WallClock.milliseconds())
-    var (log, report) = try PartitionLog.open(in: store, topicPartition: partition, config: config, now: now)
+    var report: RecoveryReport = RecoveryReport(topicPartition: partition, wasClean: true, recoveryPoint: .zero)
+    // Otherwise it would overwrite the checkpoints from which the broker learns that records are missing.
+    var log: PartitionLog = try PartitionLog.open(
+      in: store, topicPartition: partition, config: config, now: now, mustBeComplete: true, mustHaveStart: !history.isOfSingleNode,
+      report: &report)
     for notice in report.notices { StandardError.line("\(notice)") }
-    let result = Result { try body(&log, now) }
+    let highWatermark: Offset = min(store.checkpointedHighWatermark(of: partition) ?? .zero, log.logEndOffset)
+    let committedEnd: Offset = history.isOfSingleNode ? log.logEndOffset : highWatermark
+    let result = Result { try body(&log, committedEnd, now) }
     if case .failure(let error) = result, error is StorageError { throw error }
     try log.closeCleanly()
     try store.closeCleanly(brokerEpoch: store.cleanShutdownBrokerEpoch ?? .unknown)
@@ -162,20 +176,5 @@ struct OfflineOptions: ParsableArguments {
       guard case .directoryInUse = error else { throw error }
       throw CommandFailure("\(path) is in use by a running broker, which does this in the background; stop the broker to do it offline")
     }
-  }
-
-  /// The topic's configuration by the metadata log beside it.
-  private func config(of topic: String, in data: String) throws -> LogConfig {
-    var history = ClusterHistory()
-    if Descriptor.isDirectory(data + "/__cluster_metadata-0") { try MetadataLogFiles(data).replay(into: &history) { _ in } }
-    var values = ConfigValues()
-    for (name, value) in history.topicConfigs[topic] ?? [:] { values[name] = value }
-    for (name, value) in try ConfigUnits.convert(self.config) { values[name] = value }
-    do throws(ConfigError) { try TopicConfig.validate(values, over: TopicConfig()) } catch { throw CommandFailure("\(error)") }
-    var problems: [ConfigError] = []
-    var config = LogConfig(
-      TopicConfig(overrides: values, over: TopicConfig(), problems: &problems), producerIDExpiration: .seconds(86_400))
-    config.sealing?.lag = .zero
-    return config
   }
 }

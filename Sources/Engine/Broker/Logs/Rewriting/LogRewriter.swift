@@ -253,15 +253,16 @@ final class LogRewriter: Sendable {
   }
 
   private func mayDelete(_ job: Job) -> Bool {
-    guard job.compacts, !self.environment.makes(.finishesOutdatedCompaction) else { return true }
+    guard job.compacts || job.rewrite.recompresses, !self.environment.makes(.finishesOutdatedCompaction) else { return true }
     let lease: ServingLease = job.partition.surroundings.lease
     // Its records may have been written after a config change that an earlier heartbeat did not show.
     return lease.deletionTime(self.environment) != nil && lease.knowsChanges(before: job.began)
   }
 
-  /// A compaction round ends with the configs that it began with.
+  /// A compaction round or a recompression ends with the configs that it began with.
   private func hasReason(_ job: Job, _ state: Partition.State) -> Bool {
-    !job.compacts || self.compactionConfig(of: job.partition, state) == job.compaction
+    if job.rewrite.recompresses { return state.log.config.sealing?.recompresses == true }
+    return !job.compacts || self.compactionConfig(of: job.partition, state) == job.compaction
       || self.environment.makes(.finishesOutdatedCompaction)
   }
 

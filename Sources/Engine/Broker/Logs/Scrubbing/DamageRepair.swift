@@ -25,8 +25,8 @@ struct DamageRepair: Sendable {
   let scrubber: LogScrubber
   /// Replicas that were not asked in vain, the next first.
   var sources: [NodeID]
-  /// What the last one said.
-  var refusal = "there is no other replica"
+  /// What each of the others said.
+  var refusals: [String] = []
   var source: NodeID?
   let done: @Sendable (Outcome) -> Void
 
@@ -59,7 +59,9 @@ struct DamageRepair: Sendable {
   }
 
   private func fetch(from offset: Offset) {
-    guard let source = self.sources.first else { return self.abandon(.failed(reason: self.refusal)) }
+    guard let source = self.sources.first else {
+      return self.abandon(.failed(reason: self.refusals.isEmpty ? "there is no other replica" : self.refusals.joined(separator: "; ")))
+    }
     guard let peer = self.scrubber.peer(to: source) else {
       return self.goOn(without: "no known endpoint for broker \(source)")
     }
@@ -99,7 +101,7 @@ struct DamageRepair: Sendable {
   private func goOn(without refusal: String) {
     var next = self
     next.sources.removeFirst()
-    next.refusal = refusal
+    next.refusals.append(refusal)
     // What is missing may be more than what was asked for.
     next.step()
   }

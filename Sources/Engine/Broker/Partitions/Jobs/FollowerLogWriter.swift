@@ -235,7 +235,7 @@ struct FollowerLogWriter: Sendable {
           try log.truncate(to: offset, now: now)
         }
       case .restart(let offset):
-        try log.truncateFully(to: offset, now: now)
+        try log.restart(at: offset, now: now)
         try log.endDownload()
       case .skipRemoteLog(let start):
         guard let summary = RemoteLogSummary(text: start.summary) else { return invariant(false, "the fetcher has parsed the summary") }

@@ -92,8 +92,9 @@ struct LogRetention: Sendable {
       guard state.isInService else { return nil }
       let expiryTime: Timestamp? = self.expiryTime(state)
       if expiryTime != nil || state.log.isTiered { expiryConfig = state.log.config }
-      let permitted: Timestamp? = self.partition.surroundings.lease.deletionTime(self.partition.environment)?.earliest
-      var now: Timestamp = min(now, expiryTime ?? permitted ?? now)
+      let permitted: DeletionPermit.Time? = self.partition.surroundings.lease.deletionTime(self.partition.environment)
+      if let permitted { state.log.noteTime(Timestamp(permitted.earliest.rawValue + permitted.spread.wholeMilliseconds)) }
+      var now: Timestamp = min(now, expiryTime ?? permitted?.earliest ?? now)
       if self.partition.environment.makes(.expiresRecordsEarly) { now = Timestamp(now.rawValue + 1_000) }
       // By a newer config, the objects may be gone. But a broker with a full disk may be unable to store that config.
       let configOffset: Offset? = self.partition.surroundings.lease.currentConfigOffset(self.partition.environment)

@@ -1,0 +1,115 @@
+"""Segment files that one replica has lost stay on the others."""
+
+import pytest
+from kafka.protocol import admin
+
+from changing_cluster import OLD
+from Harness.apus_process import apus
+from single_requests import TOPIC, call
+
+
+def with_segments(brokers, replicas, end="stop"):
+    cluster = brokers(len(replicas) + 1)
+    cluster.create_topic(replicas, {"segment.bytes": 4_096, "min.insync.replicas": min(2, len(replicas))}, records=[])
+    for part in (OLD[:30], OLD[30:60], OLD[60:]):
+        cluster.write(part)
+        cluster.close_segment()
+    getattr(cluster, end)(1)
+    return cluster
+
+
+def lose(segment):
+    for file in segment.parent.glob(f"{segment.stem}.*"):
+        file.unlink()
+
+
+@pytest.mark.parametrize("is_electable", [False, True])
+def test_a_replica_without_its_first_segment_copies_the_log_again(brokers, is_electable):
+    cluster = with_segments(brokers, [1, 2, 3], end="kill")
+    if is_electable:
+        cluster.restart(1)
+        cluster.wait_for_isr(1, 2, 3)
+        cluster.kill(3, 2, 1)
+    lose(cluster.segments(1)[0])
+    cluster.restart(1)
+    if is_electable:
+        cluster.restart(2, 3)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.stop(2, 3)
+    cluster.expect_records(OLD)
+    assert len(list(cluster.nodes[1].data.glob("*-stray"))) == 1
+
+
+@pytest.mark.parametrize("command", [False, True])
+def test_the_operator_can_give_the_first_segments_up(brokers, command):
+    cluster = with_segments(brokers, [1, 2])
+    cluster.stop(2)
+    for number in (1, 2):
+        lose(cluster.segments(number)[0])
+    cluster.restart(1, 2)
+    assert cluster.elected_leader() is None
+    if command:
+        for number in (1, 2):
+            cluster.apus("storage", "give-up", number, "--all", "--yes", check=False)
+        cluster.apus("cluster", "elect", "--unclean", "--all", "--yes", check=False)
+    else:
+        cluster.stop(1, 2)
+        for number in (1, 2):
+            (cluster.nodes[number].data / f"{TOPIC}-0/apus-first-segment").unlink()
+        cluster.restart(1, 2)
+    cluster.expect_records(OLD[30:])
+
+
+def test_an_only_replica_continues_without_its_first_segment(brokers):
+    cluster = with_segments(brokers, [1])
+    lose(cluster.segments(1)[0])
+    cluster.restart(1)
+    cluster.expect_records(OLD[30:])
+
+
+def test_segments_that_retention_has_deleted_are_not_missed(brokers):
+    cluster = with_segments(brokers, [1, 2])
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.alter("retention.bytes", 6_000)
+    cluster.wait_for(lambda: b"old-0" not in cluster.log_bytes(1), "retention")
+    cluster.kill(1)
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    assert not list(cluster.nodes[1].data.glob("*-stray"))
+
+
+@pytest.mark.parametrize("index", [0, -1], ids=["first", "last"])
+def test_an_offline_command_does_not_hide_a_lost_segment(brokers, index):
+    cluster = with_segments(brokers, [1, 2])
+    lose(cluster.segments(1)[index])
+    refused = apus("log", "seal", cluster.nodes[1].data / f"{TOPIC}-0", check=False)
+    assert refused.returncode == 1 and ("lacks the segments" if index == 0 else "but had reached offset") in refused.stderr
+
+
+def test_a_move_between_log_directories_does_not_empty_a_member_of_the_isr(brokers):
+    cluster = with_segments(brokers, [2, 1, 3])
+    node, (first, *_) = cluster.nodes[1], cluster.segments(1)
+    second_disk = node.data.with_name("second-disk")
+    node.settings["log.dirs"] = f"{node.data},{second_disk}"
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2, 3)
+    lose(first)
+    call(node, admin.AlterReplicaLogDirsRequest[1](dirs=[(str(second_disk), [(TOPIC, [0])])]))
+    cluster.wait_for(lambda: any("lacks the segments" in line for line in node.log), "the loss is logged")
+    assert not list(second_disk.glob("*-stray"))
+    cluster.stop(1)
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.stop(2, 3)
+    cluster.expect_records(OLD)
+
+
+def test_a_comparison_does_not_wait_for_a_replica_without_its_first_segment(brokers):
+    cluster = with_segments(brokers, [2, 3, 1])
+    cluster.alter("flush.policy", "os")
+    cluster.write(["last:1"])
+    lose(cluster.segments(1)[0])
+    cluster.kill(3, 2)
+    cluster.restart(1, 2, 3)
+    cluster.expect_records([*OLD, "last:1"])

@@ -158,18 +158,31 @@ REGRESSIONS = [
     (9353703,
      "--nodes 3 --seconds 30 --roles separate --faults all --load varied "
      "--conditions changes,floating-addresses,log-dirs,security,share-groups,tiered-storage"),
-    # These found the first bug of `UNFIXED`, and no longer reach it.
+    # These found the same fault as the next seed, and no longer reach it.
     (9330465, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,share-groups"),
     (9344221, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,retention,share-groups"),
+    # A broker died before it had created a new partition's log, and restarted without one of its volumes. It cannot tell that the log
+    # never existed, and the simulated operator did not answer with `apus storage give-up`.
+    (9500060, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,share-groups"),
+    # The simulated operator asked for an unclean election while the complete replicas were still unreachable.
+    (9354845, "--nodes 3 --seconds 75 --roles separate --faults all --load varied --conditions changes,log-dirs,new-addresses,retention,"
+     "tiered-storage"),
+    # A replica kept uploaded segments beyond its local retention, because its clock had dated them hours ahead.
+    (9356834, "--nodes 3 --seconds 45 --roles separate --faults all --load mixed --conditions changes,telemetry,tiered-storage"),
+    # Corruption on the leader blocked a follower, and the other replica had compacted those offsets differently.
+    (9356835, "--nodes 3 --seconds 75 --roles separate --faults all --load varied --conditions changes,log-dirs,racks,telemetry,"
+     "tiered-storage,tokens"),
+    # A member of the ELR died while it emptied its log at the leader's log start offset, and was left with a shorter one.
+    (9358199, "--nodes 3 --seconds 36 --faults all --load mixed --conditions adopted,retention"),
+    # The only holder had lost its log, and the other replica was a suspect. The simulated operator did not ask for an unclean election.
+    (9358742, "--nodes 3 --seconds 45 --roles separate --faults all --load mixed --conditions changes,floating-addresses"),
+    # A segment rotted in the copy of a move between log directories, and the checker had not noted what it held.
+    (9359375, "--nodes 3 --seconds 75 --faults all --load varied --conditions log-dirs,retention,share-groups"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = [
-    # A broker died before it had created a new partition's log, and restarted without one of its volumes. It cannot tell that the log
-    # never existed, so it waits for `apus storage give-up` after the volume is back.
-    (9500060, "--nodes 1 --seconds 30 --faults all --load varied --conditions mistakes,share-groups"),
-    # After an unclean election, two followers cut committed records. It is not known why the checker does not allow that here.
-    (9354845, "--nodes 3 --seconds 75 --roles separate --faults all --load varied --conditions changes,log-dirs,new-addresses,retention,"
-     "tiered-storage"),
+    # Three of five voters take 1.9 s for a sync. Their votes arrive after the candidate has given up, and no first leader is elected.
+    (9359367, "--nodes 5 --seconds 26 --faults all --load varied --conditions slow-sync"),
 ]
 
 

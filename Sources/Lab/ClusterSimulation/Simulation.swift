@@ -124,7 +124,12 @@ public struct Simulation {
     ReplicaCheck(cluster: self.cluster).checkInSync(image)
     LeaderPolicyCheck(simulation: self).checkInvariants(image)
     // The operator waits until all replicas can be asked for their logs.
-    let isTroubleOver = self.world.now - .origin > self.cluster.plan.calm + self.cluster.plan.trouble
+    let isTroubleOver =
+      self.world.now - .origin > self.cluster.plan.calm + self.cluster.plan.trouble
+      && !self.world.net.dropsAnyConnections(at: self.world.now)
+    if !self.cluster.plan.mistakes.isEmpty {
+      for node in self.cluster.brokers where !node.isMistaken { self.cluster.admin.giveUpUnusedReplicas(of: node, in: image) }
+    }
     if isTroubleOver, self.board.coverage[.newDisk] > 0 || self.cluster.plan.hasChanges, self.idleNodes.isEmpty {
       let coverage: Coverage = self.board.coverage
       // An operator who lowers a minimum, turns the ELR off or unregisters a broker can leave any partition to one replica.

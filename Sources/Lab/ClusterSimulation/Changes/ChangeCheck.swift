@@ -47,6 +47,8 @@ final class ChangeCheck: Sendable {
     /// The last election that could lose records, and whose losses are struck off.
     var lossEpoch: LeaderEpoch = .unknown
     var lossAt: Instant = .origin
+    /// The broker with corrupt records that another replica has compacted differently.
+    var unmatchedDamage: NodeID?
     /// The brokers whose log was deleted, and that have not joined an ISR with a leader since.
     var lostLogs: [NodeID] = []
     var lookedOffset: Offset = .unknown
@@ -147,6 +149,10 @@ final class ChangeCheck: Sendable {
     self.board.count(.logLost)
     self.state.withLock { $0.lostLogs.append(node) }
   }
+
+  func noteUnmatchedDamage(on node: NodeID) { self.state.withLock { $0.unmatchedDamage = node } }
+
+  func takeUnmatchedDamage() -> NodeID? { self.state.withLock { exchange(&$0.unmatchedDamage, with: nil) } }
 
   // MARK: - Elections
 

@@ -97,7 +97,9 @@ final class ChangeOperator: Sendable {
     let (began, timeout): (Instant, Duration) = (self.world.now, self.cluster.plan.healing)
     var isHealthy: Bool {
       guard let partition = self.registration, self.check.lastAcknowledged > began else { return false }
-      return !partition.isReassigning && partition.inSyncReplicas.count == partition.assignedReplicas.count
+      if !partition.isReassigning, partition.inSyncReplicas.count == partition.assignedReplicas.count { return true }
+      self.replaceDamagedLeader(of: partition)
+      return false
     }
     guard simulation.wait(timeout, "the configs of \(Self.topic) were not reset", until: { self.admin.ensure(Self.topicConfigs) }) else {
       return
@@ -213,6 +215,19 @@ final class ChangeOperator: Sendable {
       self.cluster.node(partition.leader)?.servingBroker != nil, node.loseLog(of: ChangeCheck.partition)
     else { return }
     self.check.losesLog(node.id)
+  }
+
+  /// The runbook's steps for corruption that blocks a follower, and that the other replica's batches cannot repair.
+  private func replaceDamagedLeader(of partition: PartitionImage) {
+    guard partition.inSyncReplicas.count > 1, self.check.takeUnmatchedDamage() == partition.leader,
+      let node: SimNode = self.cluster.node(partition.leader)
+    else { return }
+    node.stop {
+      self.world.after(.seconds(1)) {
+        self.loseLog(on: node)
+        node.begin()
+      }
+    }
   }
 
   private func set(_ key: String, to value: String?) {

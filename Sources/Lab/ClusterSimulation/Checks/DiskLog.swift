@@ -86,6 +86,12 @@ final class DiskLogReader: Sendable {
   private func read(_ directory: String, durable: Bool, lastSegmentOnly: Bool, allowsGaps: Bool) -> DiskLog {
     self.state.withLock { state in
       var log = DiskLog()
+      if let marker = self.disk.look(at: directory + "/" + LogFileName.emptyingMarker, durable: durable),
+        let start = LogFileName.offset(inEmptyingMarker: String(decoding: marker.bytes, as: UTF8.self))
+      {
+        (log.startOffset, log.endOffset) = (start, start)
+        return log
+      }
       var segments = self.segments(in: directory, &state)[...]
       guard let first = segments.first else { return log }
       log.startOffset = first.offset

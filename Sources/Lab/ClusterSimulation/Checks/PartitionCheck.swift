@@ -46,10 +46,11 @@ enum PartitionCheck {
         }
         let complete: [NodeID] = partition.inSyncReplicas + partition.eligibleLeaderReplicas
         let former: [NodeID] = partition.lastKnownEligibleLeaderReplicas + partition.suspectReplicas
-        // A comparison waits for every replica that may have lost unsynced records.
+        // A comparison waits for every replica that may have lost unsynced records, and for a log that may be put back.
+        let awaitsLog: Bool = complete.contains { partition.directory(of: $0) == .lostDirectory }
         let isOrphan: Bool =
           complete.allSatisfy { hasLostDisk($0) || partition.suspectReplicas.contains($0) }
-          && (former.isEmpty || former.contains(where: hasLostDisk))
+          && (former.isEmpty || awaitsLog || former.contains(where: hasLostDisk))
         return isOrphan ? TopicPartition(topic.name, PartitionID(Int32(index))) : nil
       }
     }

@@ -67,7 +67,9 @@ struct ReplicaCheck: Sendable {
             continue
           }
           if known.batches != batches {
-            let place = zip(known.batches, batches).first { $0 != $1 }.map { " at \($0.0.baseOffset)" } ?? ", one of them is shorter"
+            let ends: String = "they end at \(known.batches.last?.nextOffset ?? start) and \(batches.last?.nextOffset ?? start)"
+            let files: String = "file sizes on node \(replica): \(node.logs.describe(name, durable: false))"
+            let place = zip(known.batches, batches).first { $0 != $1 }.map { " at \($0.0.baseOffset)" } ?? ": \(ends); \(files)"
             return self.cluster.board.violate(.sameReplicas, "replicas \(known.node) and \(replica) diverge in \(name)\(place)")
           }
         }

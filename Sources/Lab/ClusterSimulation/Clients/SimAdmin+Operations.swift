@@ -129,6 +129,22 @@ extension SimAdmin {
     self.ask(request) { self.expect($0.errorCode, "an unclean election") }
   }
 
+  /// `apus storage give-up` for the only replicas that never had a leader. A broker that starts without one of its disks cannot tell that
+  /// their logs never existed, and asks.
+  func giveUpUnusedReplicas(of node: SimNode, in image: MetadataImage) {
+    for topic in image.topicsByName {
+      for (index, partition) in topic.partitions.enumerated() where partition.assignedReplicas == [node.id] {
+        let name: TopicPartition = TopicPartition(topic.name, PartitionID(Int32(index)))
+        guard partition.directory(of: node.id) == .lostDirectory, node.ledger.lastLeadership(of: name) == nil else { continue }
+        self.client.board.record(.note("gives up \(name), which never had a leader"), self.client.subject)
+        let request: AlterReplicaLogDirsRequest = .init(
+          dirs: [.init(topics: [.init(name: name.topic, partitions: [name.partition.rawValue])])], giveUp: true)
+        let address: NodeAddress = NodeAddress(host: NodeSettings.host(node.id), port: NodeSettings.clientPort)
+        self.client.peer(at: address).call(request, timeout: .seconds(2)) { _ in }
+      }
+    }
+  }
+
   /// Creates a topic, lets one grow, or deletes one.
   func changeTopics(_ choice: UInt64) {
     let (name, what) = self.side.withLock { side -> (String, UInt64) in

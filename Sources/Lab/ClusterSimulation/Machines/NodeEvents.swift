@@ -73,6 +73,8 @@ struct NodeEvents: BrokerEvents {
     case .sealed(_, let report): if report.storedByteCount != nil { self.node.board.count(.segmentSealed) }
     case .damageFound: self.node.board.count(.damageFound)
     case .damageRepaired: self.node.board.count(.damageRepaired)
+    case .damageRemains(ChangeCheck.partition, _, let reason) where reason.contains("do not match this log"):
+      self.node.settings.changeCheck?.noteUnmatchedDamage(on: self.node.id)
     case .replica(let partition, .following(let leader, _, _)):
       self.node.ledger.follows(partition, in: leader.epoch, self.node.id, now: self.node.world.now)
     case .replica(_, .truncated): self.node.board.count(.truncation)

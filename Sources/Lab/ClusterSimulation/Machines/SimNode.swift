@@ -456,7 +456,12 @@ final class SimNode: Sendable {
     guard !files.isEmpty else { return }
     let path = files[Int(choice % UInt64(files.count))]
     // Checks go on with what was there.
-    if let partition = LogFileName.partition(ofDirectory: String(path.split(separator: "/")[1])) {
+    let directory: String = String(path.split(separator: "/")[1])
+    if directory.hasSuffix("-future"), let dot = directory.lastIndex(of: "."),
+      let partition = LogFileName.partition(ofDirectory: String(directory[..<dot]))
+    {
+      for isDurable in [true, false] { _ = self.logs.read(partition, durable: isDurable) }
+    } else if let partition = LogFileName.partition(ofDirectory: directory) {
       for isDurable in [true, false] { _ = self.logs.read(partition, durable: isDurable) }
       guard let last = self.logs.lastBatch(readAt: path),
         brokers.contains(where: { $0 !== self && $0.logs.read(partition, durable: true).batches.contains(last) })

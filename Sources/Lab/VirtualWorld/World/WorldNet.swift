@@ -64,6 +64,8 @@ public final class WorldNet: Sendable {
     self.state.withLock { $0.unreachable[machine] = (end, exempt + [machine]) }
   }
 
+  public func dropsAnyConnections(at now: Instant) -> Bool { self.state.withLock { $0.unreachable.values.contains { now < $0.until } } }
+
   /// Attempts to connect to the machine are refused although it listens, as by a firewall. Open connections work.
   public func refuseConnections(to machine: Int, until end: Instant) { self.state.withLock { $0.refusing[machine] = end } }
 

@@ -168,8 +168,8 @@ class ChangingCluster(Zones):
     def reassign(self, *replicas):
         assert requests.reassign(self.informed, list(replicas)) is None
 
-    def turn_off_elr(self):
-        self.apus("cluster", "features", "--downgrade", "eligible.leader.replicas.version=0")
+    def turn_off_elr(self, *options, check=True):
+        return self.apus("cluster", "features", "--downgrade", "eligible.leader.replicas.version=0", *options, check=check)
 
     # Records
 

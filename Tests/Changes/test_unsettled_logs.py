@@ -48,7 +48,9 @@ def test_a_suspect_does_not_outrank_what_a_leader_with_its_own_minimum_commits(b
     cluster.restart(1)
     assert cluster.wait_for_leader() == 1
 
-    cluster.turn_off_elr()
+    refused = cluster.turn_off_elr(check=False)
+    assert refused.returncode == 1 and "outside the ISR of orders-0" in refused.stderr
+    cluster.turn_off_elr("--unsafe")
     assert requests.set_own_config(cluster.nodes[1], 1, "min.insync.replicas", 1) is None
     cluster.write(NEW, transaction=requests.IDEMPOTENT)
     cluster.kill(1)

@@ -15,7 +15,7 @@ struct ChangeSafetyTests {
     .electsUnfinishedCopy: Self.electsNoUnfinishedCopy, .toleratesLateMetadata: Self.fencesLateBroker,
     .recreatesUnseenTopic: Self.awaitsDeletionBeforeCreation, .revivesDeletedRecords: Self.handsOnTheLogStart,
     .completesBelowMinimum: Self.keepsTheSourceUntilTheTargetsCanCommit, .electsUnsettledLog: Self.electsNoUnsettledLog,
-    .cutsLongerSuspect: Self.prefersASuspectThatHasMore,
+    .cutsLongerSuspect: Self.prefersASuspectThatHasMore, .downgradeForgetsHolders: Self.keepsTheELRWhileItProtectsRecords,
   ]
 
   @Test(arguments: ControllerMutant.allCases.filter { Self.promises[$0] != nil }) func promiseHolds(mutant: ControllerMutant) throws {
@@ -44,8 +44,8 @@ struct ChangeSafetyTests {
       try self.harness.run(AlterPartitionReassignments([.init("t", PartitionID(0), replicas?.map { NodeID($0) })]))[0].error?.code
     }
 
-    mutating func setEligible(_ isOn: Bool) throws {
-      try self.harness.run(UpdateFeatures([.init(EligibleLeaderReplicasVersion.feature, isOn ? 1 : 0, isOn ? 1 : 2)]))
+    mutating func setEligible(_ isOn: Bool, isUnsafe: Bool = false) throws {
+      try self.harness.run(UpdateFeatures([.init(EligibleLeaderReplicasVersion.feature, isOn ? 1 : 0, isOn ? 1 : isUnsafe ? 3 : 2)]))
     }
 
     /// Each log is given as the ends of its leader epochs. Returns the leader afterwards.
@@ -72,6 +72,13 @@ struct ChangeSafetyTests {
   }
 
   // MARK: Elections
+
+  private static func keepsTheELRWhileItProtectsRecords(_ mutant: ControllerMutant?) throws -> Bool {
+    var cluster = try Cluster(mutant)
+    try cluster.fence(3, 2)
+    try? cluster.setEligible(false)
+    return cluster.partition.eligibleLeaderReplicas == nodes(2) && cluster.harness.machine.keepsEligible
+  }
 
   private static func electsNoUnsettledLog(_ mutant: ControllerMutant?) throws -> Bool {
     var cluster = try Cluster(mutant, minInSync: 1)
@@ -329,7 +336,7 @@ struct ChangeSafetyTests {
     #expect(cluster.partition.suspectReplicas == nodes(2))
     if !isElectedFirst { try cluster.setEligible(false) }
     try cluster.harness.unfence(1)
-    if isElectedFirst { try cluster.setEligible(false) }
+    if isElectedFirst { try cluster.setEligible(false, isUnsafe: true) }
     #expect(cluster.partition.leader == NodeID(1) && cluster.partition.suspectReplicas.isEmpty)
   }
 

@@ -132,7 +132,7 @@ private struct QueueHarness {
         return { try $0.add(IncrementalAlterConfigs([.init(.topic("t"), [.init("min.insync.replicas", .set, "1")])])) }
       }
       if operation == .disableEligible {
-        let update = UpdateFeatures.Update(EligibleLeaderReplicasVersion.feature, 0, 2)
+        let update = UpdateFeatures.Update(EligibleLeaderReplicasVersion.feature, 0, 3)
         return { try $0.add(UpdateFeatures([update], kraftVersion: 0)) }
       }
     case .balance, .electAll:

@@ -56,6 +56,7 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case electsUnfinishedCopy
   case electsUnsettledLog
   case cutsLongerSuspect
+  case downgradeForgetsHolders
   case completesBelowMinimum
   case revivesDeletedRecords
   case toleratesLateMetadata

@@ -62,6 +62,10 @@ public struct UpdateFeatures: RetriableRequest {
         if !state.index.awaitingComparison.isEmpty {
           throw Self.refusal(update, "Leaderless partitions are waiting for a replica log comparison. Elect their leaders first.")
         }
+        if update.upgradeType != UpgradeType.unsafeDowngrade.rawValue, let name = Self.ledPartitionWithEligible(state) {
+          let advice: String = "Wait until its ISR meets the minimum, or request an unsafe downgrade."
+          throw Self.refusal(update, "Replicas outside the ISR of \(name) would no longer protect its committed records. \(advice)")
+        }
         eligible = [state.index.partitionsWithEligible, state.index.partitionsWithLastKnown]
         try records.append(.featureLevel(name: update.name, level: update.level))
       default: try records.append(.featureLevel(name: update.name, level: update.level))
@@ -142,6 +146,14 @@ public struct UpdateFeatures: RetriableRequest {
       if state.image.configs(of: resource)[name] != nil { records.append(.config(resource, name: name, value: nil)) }
     }
     return records
+  }
+
+  /// Without the ELR, no election waits for the replicas that have left this partition's ISR.
+  private static func ledPartitionWithEligible(_ state: ControllerMachine) -> TopicPartition? {
+    guard !mutates(state.mutant, .downgradeForgetsHolders),
+      let id = state.index.partitionsWithEligible.first(where: { !state.index.leaderless.contains($0) })
+    else { return nil }
+    return state.image.topic(id.topicID).map { TopicPartition($0.name, id.partition) }
   }
 
   /// Nobody is forgotten who may lead: where the ISR is empty those of the ELR are in it, or the last known leader.

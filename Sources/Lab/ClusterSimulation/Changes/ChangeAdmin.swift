@@ -110,10 +110,11 @@ final class ChangeAdmin: Sendable {
     return self.state.withLock { $0.openCount == 0 }
   }
 
+  /// The downgrade is an unsafe one, because the controller rejects a safe one in the moments that matter.
   func setEligible(_ isOn: Bool) {
     let request: UpdateFeaturesRequest = .init(
       timeoutMs: 1_000,
-      featureUpdates: [.init(feature: EligibleLeaderReplicasVersion.feature, maxVersionLevel: isOn ? 1 : 0, upgradeType: isOn ? 1 : 2)])
+      featureUpdates: [.init(feature: EligibleLeaderReplicasVersion.feature, maxVersionLevel: isOn ? 1 : 0, upgradeType: isOn ? 1 : 3)])
     self.send(request, counting: .eligibleSwitched) { $0.errorCode }
   }
 

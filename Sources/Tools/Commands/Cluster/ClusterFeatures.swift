@@ -18,6 +18,7 @@ struct ClusterFeatures: AsyncParsableCommand {
   var upgrade: [PairArgument] = []
   @Option(name: .long, parsing: .singleValue, help: ArgumentHelp("Lower a level; 0 disables the feature.", valueName: "feature=level"))
   var downgrade: [PairArgument] = []
+  @Flag(name: .long, help: "Lower a level even if that weakens the protection of committed records.") var unsafe: Bool = false
   @Flag(name: .long, help: "Validate the change without applying it.") var validateOnly: Bool = false
   @Flag(name: .long, help: "Print a JSON array.") var json: Bool = false
   @OptionGroup var confirmation: Confirmation
@@ -26,9 +27,11 @@ struct ClusterFeatures: AsyncParsableCommand {
   func validate() throws { _ = try self.updates() }
 
   private func updates() throws -> [FeatureUpdate] {
-    try (self.upgrade + self.downgrade).map { pair in
+    if self.unsafe, self.downgrade.isEmpty { throw ValidationError("--unsafe needs --downgrade.") }
+    let lowering: FeatureUpdate.Kind = self.unsafe ? .unsafeDowngrade : .safeDowngrade
+    return try (self.upgrade + self.downgrade).map { pair in
       guard let level = Int16(pair.value), level >= 0 else { throw ValidationError("The level of \(pair.name) must be a number, from 0.") }
-      return FeatureUpdate(pair.name, level: level, kind: self.upgrade.contains(pair) ? .upgrade : .safeDowngrade)
+      return FeatureUpdate(pair.name, level: level, kind: self.upgrade.contains(pair) ? .upgrade : lowering)
     }
   }
 

@@ -7,19 +7,31 @@ import Model
 /// Invariant: while the file exists, the log has deleted no segment at or after its offset. So a write needs no sync, and may fail.
 struct FirstSegmentFile: Sendable {
   let directory: String
-  let disk: any DiskPort
+  private let store: LogDirectory
 
+  /// Nil for a log that Kafka or Raft may shorten.
+  static func kept(for partition: TopicPartition, in store: LogDirectory) -> FirstSegmentFile? {
+    store.format.keepsKafkaFormat || partition.topic == TopicName.clusterMetadata ? nil : FirstSegmentFile(of: partition, in: store)
+  }
+
+  init(of partition: TopicPartition, in store: LogDirectory) { (self.directory, self.store) = (store.directory(of: partition), store) }
+
+  var disk: any DiskPort { self.store.disk }
   private var path: String { self.directory + "/" + LogFileName.firstSegment }
 
-  /// Nil if it is absent, or a power loss has torn it.
-  func read() throws(StorageError) -> Offset? {
-    let text: String? = try onDisk { () throws(DiskError) in try SmallFile.readText(self.path, on: self.disk) }
+  /// Nil if it is absent, or a power loss has torn it. Removes a file that Kafka or an earlier release has not kept up to date.
+  static func read(of partition: TopicPartition, in store: LogDirectory) throws(StorageError) -> Offset? {
+    guard let file = Self.kept(for: partition, in: store), store.wasListingUnsynced else {
+      try store.forgetFirstSegment(of: partition)
+      return nil
+    }
+    let text: String? = try onDisk { () throws(DiskError) in try SmallFile.readText(file.path, on: file.disk) }
     guard let text, text.last?.isNewline == true else { return nil }
     return Int64(text.dropLast()).map { Offset($0) }
   }
 
-  func write(_ baseOffset: Offset) throws(DiskError) {
-    try SmallFile.replace(self.path, with: Array("\(baseOffset.rawValue)\n".utf8), on: self.disk, synced: false)
+  func write(_ baseOffset: Offset) {
+    try? SmallFile.replace(self.path, with: Array("\(baseOffset.rawValue)\n".utf8), on: self.disk, synced: false)
   }
 
   /// The directory must be synced before a segment is deleted. Returns whether there was a file.
@@ -33,24 +45,7 @@ struct FirstSegmentFile: Sendable {
 extension LogDirectory {
   /// Lets the log open without the first segments that it may have lost. Blocks.
   public func forgetFirstSegment(of partition: TopicPartition) throws(StorageError) {
-    let file: FirstSegmentFile = FirstSegmentFile(directory: self.directory(of: partition), disk: self.disk)
+    let file: FirstSegmentFile = FirstSegmentFile(of: partition, in: self)
     try onDisk { () throws(DiskError) in if try file.remove() { try self.disk.syncDirectory(file.directory) } }
   }
-}
-
-extension PartitionLog {
-  /// Nil for a log that Kafka or Raft may shorten.
-  var firstSegmentFile: FirstSegmentFile? {
-    if self.store.format.keepsKafkaFormat || self.topicPartition.topic == TopicName.clusterMetadata { return nil }
-    return FirstSegmentFile(directory: self.directory, disk: self.store.disk)
-  }
-
-  /// Removes a file that Kafka or an earlier release has not kept up to date.
-  func notedFirstSegment() throws(StorageError) -> Offset? {
-    if let file = self.firstSegmentFile, self.store.wasListingUnsynced { return try file.read() }
-    try self.store.forgetFirstSegment(of: self.topicPartition)
-    return nil
-  }
-
-  func noteFirstSegment() { try? self.firstSegmentFile?.write(self.segments.baseOffset) }
 }

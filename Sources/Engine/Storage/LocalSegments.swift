@@ -49,6 +49,9 @@ struct LocalSegments: Sendable {
   /// Of the first segment. The log may start later.
   var baseOffset: Offset { self.all[0].baseOffset }
 
+  var firstFile: FirstSegmentFile? { FirstSegmentFile.kept(for: self.topicPartition, in: self.store) }
+  func noteFirst() { self.firstFile?.write(self.baseOffset) }
+
   /// Where the next segment begins, or the log ends.
   func endOffset(of index: Int) -> Offset { index < self.activeIndex ? self.all[index + 1].baseOffset : self.endOffset }
 

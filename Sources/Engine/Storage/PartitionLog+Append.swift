@@ -228,6 +228,6 @@ extension PartitionLog {
     try self.addSegment(now: now)
     if let snapshot { self.producers.snapshots.add(snapshot) }
     try self.segments.finishRoll()
-    if self.segments.count == 2 { self.noteFirstSegment() }
+    if self.segments.count == 2 { self.segments.noteFirst() }
   }
 }

@@ -52,7 +52,7 @@ extension PartitionLog {
     var log = PartitionLog(
       topicPartition: topicPartition, topicID: topicID, store: store, segments: segments, logStartOffset: checkpointedStart,
       leaderEpochs: epochs ?? LeaderEpochCache(), producers: ProducerTable(), snapshots: files.snapshots)
-    let notedBase: Offset? = files.hasFirstSegmentFile ? try log.notedFirstSegment() : nil
+    let notedBase: Offset? = files.hasFirstSegmentFile ? try FirstSegmentFile.read(of: topicPartition, in: store) : nil
     if mustHaveStart, !files.isBeingEmptied, let base = files.logs.first, let expected = notedBase.map({ max($0, checkpointedStart) }),
       expected < base
     {
@@ -120,7 +120,7 @@ extension PartitionLog {
     try store.checkpoints.lower(
       topicPartition, recoveryPoint: log.logEndOffset, logStartOffset: log.logStartOffset,
       keepsGapsEnd: config.compaction != nil || log.compactionMarks != nil)
-    if notedBase != log.segments.baseOffset, notedBase != nil || log.segments.count > 1 { log.noteFirstSegment() }
+    if notedBase != log.segments.baseOffset, notedBase != nil || log.segments.count > 1 { log.segments.noteFirst() }
     log.segments.finishOpening()
     log.durability.finishOpening(start: log.localLogStartOffset, end: log.logEndOffset)
     if let topicID { try log.completeMetadata(topicID) }

@@ -180,7 +180,7 @@ extension PartitionLog {
     var ticket = RetentionTicket(
       generation: self.gate.generation, gate: self.gate, segments: zip(self.segments.all, decision.reasons).map { ($0.baseOffset, $1) },
       checkpoint: checkpoint, needsSnapshot: needsSnapshot)
-    ticket.firstSegment = self.firstSegmentFile
+    ticket.firstSegment = self.segments.firstFile
     guard self.isTiered || self.start.keepsSummary else { return ticket }
     let end = self.segments[decision.reasons.count].baseOffset
     var summary = self.isTiered ? self.remoteSummary(upTo: end) : RemoteLogSummary(startingAt: end)
@@ -211,12 +211,12 @@ extension PartitionLog {
     let count = ticket.segments.count
     guard isWanted, count < self.segments.count, zip(self.segments.all, ticket.segments).allSatisfy({ $0.baseOffset == $1.baseOffset })
     else {
-      self.noteFirstSegment()
+      self.segments.noteFirst()
       return nil
     }
     let removed = self.segments.takeFirst(count)
     let firstBase = self.segments.baseOffset
-    if self.segments.count > 1 { self.noteFirstSegment() }
+    if self.segments.count > 1 { self.segments.noteFirst() }
     if let summary = ticket.remote?.summary, summary.startOffset < firstBase {
       self.start.dropLocal(summary)
       self.durability.noteLogStart(firstBase)

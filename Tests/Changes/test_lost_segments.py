@@ -87,21 +87,41 @@ def test_an_offline_command_does_not_hide_a_lost_segment(brokers, index):
     assert refused.returncode == 1 and ("lacks the segments" if index == 0 else "but had reached offset") in refused.stderr
 
 
-def test_a_move_between_log_directories_does_not_empty_a_member_of_the_isr(brokers):
-    cluster = with_segments(brokers, [2, 1, 3])
+@pytest.mark.parametrize("replicas", [[2, 1, 3], [1, 2, 3]], ids=["follower", "leader"])
+def test_a_move_between_log_directories_finds_the_loss(brokers, replicas):
+    cluster = with_segments(brokers, replicas)
     node, (first, *_) = cluster.nodes[1], cluster.segments(1)
     second_disk = node.data.with_name("second-disk")
     node.settings["log.dirs"] = f"{node.data},{second_disk}"
     cluster.restart(1)
     cluster.wait_for_isr(1, 2, 3)
+    cluster.apus("cluster", "elect", "--preferred", "--all", check=False)
+    cluster.wait_for(lambda: cluster.leader_id() == replicas[0], "the preferred replica leads")
     lose(first)
     call(node, admin.AlterReplicaLogDirsRequest[1](dirs=[(str(second_disk), [(TOPIC, [0])])]))
-    cluster.wait_for(lambda: any("lacks the segments" in line for line in node.log), "the loss is logged")
-    assert not list(second_disk.glob("*-stray"))
-    cluster.stop(1)
-    cluster.restart(1)
+    cluster.wait_for(lambda: list(second_disk.glob("*-stray")), "the log is set aside")
+    # Only after it has left the ISR, or an empty log could be elected.
+    assert cluster.leader_id() != 1 and any("stays offline" in line for line in node.log)
+    cluster.write(["last:1"])
     cluster.wait_for_isr(1, 2, 3)
     cluster.stop(2, 3)
+    cluster.expect_records([*OLD, "last:1"])
+
+
+def test_a_second_attempt_to_open_a_log_notices_its_lost_end(brokers, tmp_path):
+    cluster = with_segments(brokers, [1, 2])
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.stop(2, 1)
+    for segment in cluster.segments(1)[2:]:
+        lose(segment)
+    (shortage := tmp_path / "shortage").touch()
+    cluster.nodes[1].environment["NO_DESCRIPTORS_FILE"] = str(shortage)
+    cluster.restart(1)
+    shortage.unlink()
+    cluster.wait_for(lambda: any("but had reached offset" in line for line in cluster.nodes[1].log), "the loss is logged")
+    cluster.restart(2)
+    cluster.wait_for_isr(1, 2)
     cluster.expect_records(OLD)
 
 

@@ -18,7 +18,8 @@ final class HostedTopic: Sendable {
     case pending(PendingReplica)
     /// It belongs here and could not be opened.
     /// - canPass: opening it is tried again.
-    case offline(canPass: Bool)
+    /// - isReleased: it was held, and may now open with what it has.
+    case offline(canPass: Bool, isReleased: Bool = false)
     /// It stays offline until another replica can refill it, or the operator gives up its log.
     indirect case held(HeldReplica)
   }
@@ -75,7 +76,11 @@ final class HostedTopic: Sendable {
 
   /// Those that could not be opened for a reason that can pass.
   var retriablePartitions: [PartitionID] {
-    self.slots.indices.compactMap { if case .offline(canPass: true) = self.slots[$0] { PartitionID(Int32($0)) } else { nil } }
+    self.slots.indices.compactMap { if case .offline(canPass: true, _) = self.slots[$0] { PartitionID(Int32($0)) } else { nil } }
+  }
+
+  func isReleased(_ id: PartitionID) -> Bool {
+    if case .offline(_, let isReleased) = self.slots[Int(id.rawValue)] { isReleased } else { false }
   }
 
   var heldReplicas: [(partition: PartitionID, replica: HeldReplica)] {

@@ -79,6 +79,14 @@ final class MissingReplicas: Sendable {
     return HeldReplica(log: .lost, reason: error.description, foundIn: end > .zero ? self.directories.home(of: name).path : nil)
   }
 
+  /// Lets another holder lead in place of a replica whose log does not open. Its broker is alive, so nothing else would replace it.
+  func reportUnusable(_ key: TopicIDPartition, _ partition: PartitionImage) {
+    let (holders, own): ([NodeID], NodeID) = (partition.inSyncReplicas + partition.eligibleLeaderReplicas, self.node.config.nodeID)
+    // The controller learns of a failed directory by itself.
+    guard holders.count > 1, holders.contains(own), self.directories[partition.directory(of: own)]?.health.hasFailed != true else { return }
+    self.assignments.tell(key, isIn: .lostDirectory)
+  }
+
   /// Accepts that a held replica may lack its first segments. Returns false if that has failed. Blocks.
   func giveUpStart(of name: TopicPartition) -> Bool {
     do throws(StorageError) { try self.directories.home(of: name).store.forgetFirstSegment(of: name) } catch {

@@ -46,7 +46,7 @@ final class PartitionFactory: Sendable {
 
   /// Makes a partition's log; `assignRole` has to follow. What an earlier topic of this name left is set aside.
   func createLog(
-    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ config: TopicConfig
+    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ config: TopicConfig, mustBeComplete: Bool = false
   ) throws(StorageError) -> Partition {
     let settings = self.topicSettings.settings(config)
     let assigned = image.directory(of: self.node.config.nodeID)
@@ -69,7 +69,7 @@ final class PartitionFactory: Sendable {
       guard case .alreadyExists = error else { throw error }
       guard let objection = try StrayLogs.objection(to: partition, in: directory, of: topicID) else {
         // Its own: the replica was here before, and its log goes on.
-        return try self.loadLog(partition, topicID, image, config)
+        return try self.loadLog(partition, topicID, image, config, mustBeComplete: mustBeComplete)
       }
       do throws(DiskError) { try self.strays.setAside(partition, in: directory, reason: objection) } catch { throw .disk(error) }
       log = try create()

@@ -320,18 +320,18 @@ final class ReplicaManager: Sendable {
 
   /// Tries once. What fails as before is not said again. A recovery may take long, so that changes of the metadata go on meanwhile.
   private func reopen(_ topicID: KafkaUUID, _ id: PartitionID) {
-    let begun = self.changing.withLock { _ -> (hosted: HostedTopic, image: PartitionImage)? in
+    let begun = self.changing.withLock { _ -> (hosted: HostedTopic, image: PartitionImage, mustBeComplete: Bool)? in
       let catalog = self.cache.catalog
       guard let hosted = catalog.topic(.id(topicID)), let image = catalog.image.topic(topicID)?[id],
         hosted.retriablePartitions.contains(id), self.isOver(TopicIDPartition(topicID, id), image)
       else { return nil }
       self.reopening.withLock { $0 = TopicPartition(hosted.name, id) }
-      return (hosted, image)
+      return (hosted, image, !hosted.isReleased(id) && self.missing.mustBeComplete(image, in: catalog.image))
     }
     guard let begun else { return }
     let name = TopicPartition(begun.hosted.name, id)
     let result = Result { () throws(StorageError) in
-      try self.factory.createLog(name, topicID, begun.image, begun.hosted.config)
+      try self.factory.createLog(name, topicID, begun.image, begun.hosted.config, mustBeComplete: begun.mustBeComplete)
     }
     self.endReopening(name, topicID, begun.hosted.config, opened: try? result.get()) { hosted, image in
       self.publishReopened(name, in: hosted, image, result, begun.hosted.config)
@@ -391,8 +391,16 @@ final class ReplicaManager: Sendable {
       opened = [partition]
     case .failure(let error):
       if error.canPass { return }
-      self.node.events.record(.partitionOffline(name, cause: error))
-      slot = .offline(canPass: false)
+      // It may have joined the ISR since this image.
+      if let replica = self.missing.hold(name, hosted.id, ifIncomplete: error, isElectable: true) {
+        slot = .held(replica)
+        // No change of the metadata follows that would release it.
+        if image.directory(of: self.node.config.nodeID) == .lostDirectory { self.background.soon { self.refillHeldReplicas() } }
+      } else {
+        self.node.events.record(.partitionOffline(name, cause: error))
+        self.missing.reportUnusable(TopicIDPartition(hosted.id, id), image)
+        slot = .offline(canPass: false)
+      }
     }
     self.publish(catalog.updated(image: catalog.image, removing: [], adding: [hosted.replacing(id, with: slot)]), opened: opened)
     self.partitionReplaced(hosted.name)
@@ -428,7 +436,7 @@ final class ReplicaManager: Sendable {
             isAnyLeft = true
             continue
           }
-          slots[Int(id.rawValue)] = .offline(canPass: true)
+          slots[Int(id.rawValue)] = .offline(canPass: true, isReleased: true)
           released.append((topic.id, name))
         }
         if released.count > countBefore { topics.append(topic.with(slots)) }

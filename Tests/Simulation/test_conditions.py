@@ -178,12 +178,11 @@ REGRESSIONS = [
     (9358742, "--nodes 3 --seconds 45 --roles separate --faults all --load mixed --conditions changes,floating-addresses"),
     # A segment rotted in the copy of a move between log directories, and the checker had not noted what it held.
     (9359375, "--nodes 3 --seconds 75 --faults all --load varied --conditions log-dirs,retention,share-groups"),
-]
-# The same for bugs that are not fixed.
-UNFIXED = [
-    # Three of five voters take 1.9 s for a sync. Their votes arrive after the candidate has given up, and no first leader is elected.
+    # The voters of a new quorum took 1.9 s for a sync, and refused the repeated request for a vote that they had granted.
     (9359367, "--nodes 5 --seconds 26 --faults all --load varied --conditions slow-sync"),
 ]
+# The same for bugs that are not fixed.
+UNFIXED = []
 
 
 def sim(options):

@@ -80,6 +80,9 @@ struct VoteTests {
     #expect(!asks(2, 4, log: (3, 5), isPreVote: false))
     #expect(!asks(3, 4, log: (3, 6), isPreVote: false))
     #expect(asks(3, 5, log: (3, 6), isPreVote: false))
+    // It stands by that vote, although another voter knows the term by now.
+    #expect(!asks(2, 5, log: (3, 5)))
+    #expect(asks(3, 5, log: (3, 6), isPreVote: false))
     // What was heard long ago may be true no longer.
     replica.pass(.seconds(60))
     #expect(!asks(3, 5, log: (3, 6)))

@@ -84,6 +84,8 @@ extension RaftMachine {
     } else {
       if let leader = self.hardState.leader { return .leaderIsKnown(leader) }
       if let voted = self.hardState.votedFor, voted != vote.candidate { return .votedForAnother(voted) }
+      // On a slow disk, the candidate hears only the response to a repeated request.
+      if self.isNewcomer, self.hardState.votedFor != nil, vote.logEnd >= self.log.end { return nil }
     }
     if vote.logEnd < self.log.end && !self.isMutated(.ignoresLogEnd) { return .logIsBehind(own: self.log.end) }
     // A candidate with a longer log may be the only one that can win.

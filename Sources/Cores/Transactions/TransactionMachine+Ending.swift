@@ -44,6 +44,8 @@ extension TransactionMachine {
 
   /// A producer that keeps its epoch asks again how its transaction ended.
   private mutating func answerAgain(_ request: EndTransaction, _ token: Token, isCommitted: Bool) {
+    // It may mean a later transaction, which began under another coordinator. Then this write is never committed.
+    self.store(request.claim.transactionalID)
     if request.isCommit == isCommitted { return self.answerProducer(request.claim.transactionalID, token) }
     self.answer(token, .producer(.refusal(.invalidTxnState)))
   }

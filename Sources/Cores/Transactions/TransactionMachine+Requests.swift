@@ -117,7 +117,8 @@ extension TransactionMachine {
     let isNew = stored.state != .ongoing
     if isNew { (stored.state, stored.startTime, stored.partitions) = (.ongoing, self.time, []) }
     let all = Set(stored.partitions).union(partitions)
-    if isNew || all.count > stored.partitions.count {
+    // Before version 2, the request may be for a later transaction, and only a write shows that no other coordinator has taken over.
+    if isNew || all.count > stored.partitions.count || version < 2 {
       if self.mutant != .forgetsPartitions || isNew { stored.partitions = all.sorted() }
       stored.clientVersion = version
       self.entries[id]!.stored = stored

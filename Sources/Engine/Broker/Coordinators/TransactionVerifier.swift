@@ -31,11 +31,18 @@ final class TransactionVerifier: Sendable {
   ///
   /// - Parameters:
   ///   - adds: they do from now on.
+  ///   - coordinatorEpoch: the highest in the producer's markers there. An earlier coordinator is not asked.
   ///   - answer: gets an error, or those that do not.
   func verify(
-    _ claim: ProducerClaim, _ partitions: [TopicPartition], adds: Bool, _ answer: @escaping @Sendable (ErrorCode, [TopicPartition]) -> Void
+    _ claim: ProducerClaim, _ partitions: [TopicPartition], adds: Bool, coordinatorEpoch: Int32,
+    _ answer: @escaping @Sendable (ErrorCode, [TopicPartition]) -> Void
   ) {
     guard TransactionCoordinators.isUsable(claim.transactionalID) else { return answer(.invalidRequest, []) }
+    if !adds, let id = self.cache.partition(of: claim.transactionalID, .transactions),
+      let (_, epoch) = self.cache.catalog.leader(.name(InternalTopic.transactions.rawValue), id), epoch.rawValue < coordinatorEpoch
+    {
+      return answer(.notCoordinator, [])
+    }
     self.verify(claim, partitions, adds: adds, until: self.node.environment.now() + Self.completionPatience, answer)
   }
 

@@ -18,6 +18,8 @@ struct TransactionVerification: Hashable, Sendable {
   /// The leader that asked.
   var leaderEpoch: LeaderEpoch
   var number: UInt64
+  /// Of the producer's last marker in the partition. An earlier coordinator could still take that transaction for open.
+  var coordinatorEpoch: Int32 = -1
 }
 
 /// The producers for which a partition's leader has asked their coordinator. What ends a transaction ends the question, too: an answer that

@@ -105,7 +105,8 @@ final class TransactionalAppender: Sendable {
       for beginning in beginnings { admission[beginning.partition] = .success(.waived) }
       return done(admission)
     }
-    self.verifier.verify(claim, beginnings.map { $0.partition }, adds: adds) { [admission] error, missing in
+    let epoch: Int32 = beginnings.reduce(-1) { max($0, $1.verification.coordinatorEpoch) }
+    self.verifier.verify(claim, beginnings.map { $0.partition }, adds: adds, coordinatorEpoch: epoch) { [admission] error, missing in
       var admission = admission
       for beginning in beginnings {
         let code = error == .none && missing.contains(beginning.partition) ? .transactionAbortable : error

@@ -69,7 +69,7 @@ final class TxnOffsetCommitApi: Sendable {
     else { return accept(.unasked) }
     let adds = version >= 5
     if !adds, !self.node.dynamicConfig.settings.verifiesPartitions { return accept(.waived) }
-    self.verifier.verify(claim, [partition.topicPartition], adds: adds) { error, missing in
+    self.verifier.verify(claim, [partition.topicPartition], adds: adds, coordinatorEpoch: verification.coordinatorEpoch) { error, missing in
       let code = error == .none && !missing.isEmpty ? ErrorCode.transactionAbortable : error
       if code == .none { return accept(.verified(verification)) }
       admitted(nil, Self.code(ofCommitFor: code, version))

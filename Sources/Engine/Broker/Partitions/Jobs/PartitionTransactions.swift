@@ -57,7 +57,8 @@ struct PartitionTransactions: Sendable {
         producers[producer]?.hasOpenTransaction(in: epoch) != true
       else { return nil }
       let number = state.transactions.verifications.begin(producer, now: self.partition.environment.now())
-      return TransactionVerification(leaderEpoch: state.replica.leader.epoch, number: number)
+      return TransactionVerification(
+        leaderEpoch: state.replica.leader.epoch, number: number, coordinatorEpoch: producers[producer]?.coordinatorEpoch ?? -1)
     }
   }
 

@@ -1,0 +1,77 @@
+"""A transaction coordinator whose metadata is late does not know that it was replaced. The producers use transaction version 1."""
+
+import pytest
+from kafka.protocol import admin, producer
+
+import single_requests as requests
+from single_requests import TOPIC, TRANSACTION, Transaction
+
+
+@pytest.fixture
+def cluster(brokers):
+    return brokers(3, {"broker.session.timeout.ms": 6_000})
+
+
+def others(cluster, number):
+    return sorted(set(cluster.nodes) - {number})
+
+
+def replace_unnoticed(cluster, old):
+    rest = others(cluster, old)
+    cluster.delay_metadata(old)
+    request = admin.AlterPartitionReassignmentsRequest[0](timeout_ms=30_000, topics=[("__transaction_state", [(0, rest)])])
+    assert not requests.call(cluster.informed, request).responses[0].partitions[0].error_code
+    cluster.wait_for_all(lambda node: requests.find_coordinator(node, "payments", TRANSACTION) in rest, "another coordinator")
+
+
+@pytest.mark.parametrize("commit", [True, False], ids=["commit", "abort"])
+def test_it_does_not_take_the_end_of_a_later_transaction_for_a_retry(cluster, commit):
+    transaction = Transaction(cluster)
+    old = transaction.coordinator()
+    cluster.create_topic(others(cluster, old), {"min.insync.replicas": 2}, records=[])
+    transaction.write(["first:1"])
+    transaction.end(commit)
+    cluster.wait_for(lambda: "Complete" in cluster.apus("txn", "describe", "payments", check=False).stdout, "the first is complete")
+    replace_unnoticed(cluster, old)
+    transaction.write(["second:2"])
+
+    request = producer.EndTxnRequest[1](
+        transactional_id=transaction.name, producer_id=transaction.producer_id, producer_epoch=transaction.epoch, committed=commit)
+    assert requests.error(requests.call(cluster.nodes[old], request).error_code) in {"NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE"}
+    transaction.end(commit)
+    cluster.deliver_metadata()
+    transaction.write(["third:3"])
+    transaction.end(not commit)
+    cluster.write(["last:4"])
+    cluster.expect_records(["first:1", "second:2", "last:4"] if commit else ["third:3", "last:4"], "--read-committed")
+
+
+def test_it_does_not_add_a_partition_to_a_later_transaction(cluster):
+    transaction = Transaction(cluster)
+    old = transaction.coordinator()
+    cluster.create_topic(others(cluster, old), records=[])
+    transaction.write(["first:1"])
+    replace_unnoticed(cluster, old)
+    transaction.end(commit=True)
+
+    request = producer.AddPartitionsToTxnRequest[1](
+        v3_and_below_transactional_id=transaction.name, v3_and_below_producer_id=transaction.producer_id,
+        v3_and_below_producer_epoch=transaction.epoch, v3_and_below_topics=[(TOPIC, [0])])
+    code = requests.call(cluster.nodes[old], request).results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
+    assert requests.error(code) in {"NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE"}
+
+
+def test_it_does_not_verify_a_late_batch_of_an_aborted_transaction(cluster):
+    transaction = Transaction(cluster)
+    old = transaction.coordinator()
+    cluster.create_topic([old], records=[])
+    transaction.write(["aborted:1"])
+    replace_unnoticed(cluster, old)
+    transaction.end(commit=False)
+    cluster.wait_for(lambda: any(batch.is_control_batch for batch, _ in requests.stored_records(cluster.nodes[old])), "the marker")
+
+    assert requests.produce(cluster.nodes[old], ["aborted:2"], transaction=transaction) is not None
+    cluster.deliver_metadata()
+    transaction.write(["next:3"])
+    transaction.end(commit=True)
+    cluster.expect_records(["next:3"], "--read-committed")

@@ -5,7 +5,7 @@ import time
 import pytest
 
 import single_requests as requests
-from changing_cluster import HOUR_MS, OLD, SMALL_SEGMENTS, happens_within
+from changing_cluster import HOUR_MS, NEW, OLD, SMALL_SEGMENTS, happens_within
 from Harness.slow_sync import SlowDisk
 from single_requests import GROUP, TOPIC
 
@@ -326,3 +326,21 @@ def test_the_clock_of_a_group_coordinator_is_behind_at_a_commit(brokers):
 
     cluster.set_clock(coordinator, 8 * 24)
     assert not happens_within(4, lambda: requests.committed_offset(coordinator, "readers") != 42)
+
+
+@pytest.mark.parametrize("before", [-1, len(OLD) + len(NEW)])
+def test_a_new_leader_deletes_nothing_by_an_outdated_high_watermark(brokers, before):
+    cluster = brokers(4)
+    cluster.create_topic([1, 2, 3])
+    cluster.pause(3)
+    assert requests.produce(cluster.nodes[1], NEW, acks=1) is None
+    cluster.wait_for(lambda: b"new-4" in cluster.log_bytes(2), "broker 2 has the records")
+    cluster.kill(1)
+    cluster.wait_for(lambda: requests.describe(cluster.nodes[2]).leader_id == 2, "broker 2 leads")
+    cluster.wait_for_heartbeats(2)
+    assert requests.delete_records(cluster.nodes[2], before, timeout_ms=300) == "OFFSET_NOT_AVAILABLE"
+
+    cluster.resume(3)
+    cluster.wait_for(lambda: requests.delete_records(cluster.nodes[2], before) is None, "the deletion")
+    cluster.write(["last:1"])
+    cluster.expect_records(["last:1"])

@@ -22,6 +22,9 @@ struct LogRetention: Sendable {
     let result: Result<Offset, ErrorCode.Refusal> = self.partition.step { state, effects in
       let (now, lease): (Instant, BrokerLease) = (self.partition.environment.now(), self.partition.surroundings.lease.current)
       if let refusal = state.replica.leader.refusalToSpeak(now: now, lease: lease) { return .failure(.init(code: refusal)) }
+      // An earlier leader may have committed more than this one knows yet.
+      let mayBeCommitted: Bool = offset == -1 || (Offset(offset) > state.highWatermark && Offset(offset) <= state.log.logEndOffset)
+      if mayBeCommitted, state.replica.leader.isCatchingUp { return .failure(.init(code: .offsetNotAvailable)) }
       let target = offset == -1 ? state.replica.leader.highWatermark : Offset(offset)
       guard target >= .zero, target <= state.replica.leader.highWatermark else { return .failure(.init(code: .offsetOutOfRange)) }
       do throws(StorageError) {

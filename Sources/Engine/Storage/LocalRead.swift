@@ -35,11 +35,12 @@ struct LocalRead: Sendable {
       if let slice = try self.slice(in: index, of: &segments, maxBytes: maxBytes) { return slice }
       // Compaction may have removed the records from here to the segment's end.
       index += 1
-      guard index < segments.count, segments[index].baseOffset < self.end else { return self.emptySlice }
+      guard index < segments.count else { return self.emptySlice }
       if self.offset < segments[index].baseOffset, self.offset >= segments.wholeFrom {
         let short = segments[index - 1]
         throw .corrupt(path: short.log.path, position: short.byteCount, reason: "gap before the next segment")
       }
+      guard segments[index].baseOffset < self.end else { return self.emptySlice }
     }
   }
 

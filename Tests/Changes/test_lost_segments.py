@@ -5,7 +5,7 @@ from kafka.protocol import admin
 
 from changing_cluster import OLD
 from Harness.apus_process import apus
-from single_requests import TOPIC, call
+from single_requests import TOPIC, call, produce
 
 
 def with_segments(brokers, replicas, end="stop"):
@@ -99,27 +99,81 @@ def test_a_move_between_log_directories_finds_the_loss(brokers, replicas):
     cluster.wait_for(lambda: cluster.leader_id() == replicas[0], "the preferred replica leads")
     lose(first)
     call(node, admin.AlterReplicaLogDirsRequest[1](dirs=[(str(second_disk), [(TOPIC, [0])])]))
-    cluster.wait_for(lambda: list(second_disk.glob("*-stray")), "the log is set aside")
-    # Only after it has left the ISR, or an empty log could be elected.
-    assert cluster.leader_id() != 1 and any("stays offline" in line for line in node.log)
+    cluster.wait_for_isr(2, 3)
     cluster.write(["last:1"])
+    # Its leader remembers how far it had come, so an empty log could join the ISR.
+    assert any("lacks the segments" in line for line in node.log) and not list(second_disk.glob("*-stray"))
+    cluster.stop(1)
+    cluster.restart(1)
     cluster.wait_for_isr(1, 2, 3)
     cluster.stop(2, 3)
     cluster.expect_records([*OLD, "last:1"])
 
 
-def test_a_second_attempt_to_open_a_log_notices_its_lost_end(brokers, tmp_path):
+@pytest.mark.parametrize("lost", ["end", "directory"])
+def test_a_second_attempt_to_open_a_log_notices_a_loss(brokers, tmp_path, lost):
     cluster = with_segments(brokers, [1, 2])
     cluster.restart(1)
     cluster.wait_for_isr(1, 2)
     cluster.stop(2, 1)
-    for segment in cluster.segments(1)[2:]:
-        lose(segment)
     (shortage := tmp_path / "shortage").touch()
     cluster.nodes[1].environment["NO_DESCRIPTORS_FILE"] = str(shortage)
     cluster.restart(1)
+    cluster.pause(1)
+    if lost == "end":
+        for segment in cluster.segments(1)[2:]:
+            lose(segment)
+    else:
+        (cluster.nodes[1].data / f"{TOPIC}-0").rename(tmp_path / "aside")
     shortage.unlink()
-    cluster.wait_for(lambda: any("but had reached offset" in line for line in cluster.nodes[1].log), "the loss is logged")
+    cluster.resume(1)
+    cluster.wait_for(lambda: cluster.leader_id() is None, "broker 1 no longer leads")
+    cluster.restart(2)
+    cluster.expect_records(OLD)
+    cluster.stop(1)
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+
+
+def test_another_replica_leads_while_a_log_does_not_open(brokers, tmp_path):
+    cluster = with_segments(brokers, [1, 2])
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.stop(2, 1)
+    segment = cluster.segments(1)[1]
+    segment.rename(tmp_path / "aside")
+    segment.symlink_to(tmp_path / "absent")
+    cluster.restart(1)
+    cluster.restart(2)
+    cluster.wait_for(lambda: cluster.leader_id() == 2, "broker 2 leads")
+    cluster.expect_records(OLD)
+    (tmp_path / "aside").rename(tmp_path / "absent")
+    cluster.stop(1)
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+
+
+def test_another_replica_leads_after_the_leaders_directory_was_removed(brokers, tmp_path):
+    cluster = with_segments(brokers, [2, 1, 3])
+    (cluster.nodes[2].data / f"{TOPIC}-0").rename(tmp_path / "aside")
+    assert produce(cluster.nodes[2], ["filler:" + "x" * 4_000]) == "KAFKA_STORAGE_ERROR"
+    cluster.wait_for_isr(3)
+    cluster.expect_records(OLD)
+    cluster.stop(2)
+    cluster.restart(1, 2)
+    cluster.wait_for_isr(1, 2, 3)
+
+
+def test_a_read_finds_a_gap_before_an_empty_segment(brokers):
+    cluster = with_segments(brokers, [1, 2])
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.stop(2, 1)
+    last = cluster.segments(1)[-1]
+    lose(last)
+    lose(cluster.segments(1)[-1])
+    last.with_name(f"{int(last.stem) + 1:020}.log").touch()
+    cluster.restart(1)
     cluster.restart(2)
     cluster.wait_for_isr(1, 2)
     cluster.expect_records(OLD)

@@ -30,14 +30,11 @@ final class LogDirectoryHealth: Sendable {
   /// nothing, though it may have come in the middle of a cut, and bytes that are not what was written are one log's own trouble.
   func report(_ error: StorageError, of partition: TopicIDPartition) {
     guard case .disk(let cause) = error else { return }
-    if cause.isTransient {
-      // In a directory that has failed there is nothing to go back to.
-      let retry = self.state.withLock { $0.failure == nil ? $0.retry : nil }
-      retry?(partition)
-      return
-    }
-    self.fail(error)
+    if cause.isTransient { self.openAnew(partition) } else { self.fail(error) }
   }
+
+  /// Has a log that is out of service opened again, unless the directory has failed.
+  func openAnew(_ partition: TopicIDPartition) { self.state.withLock { $0.failure == nil ? $0.retry : nil }?(partition) }
 
   /// Takes the directory offline.
   func fail(_ error: StorageError) {

@@ -18,8 +18,7 @@ final class HostedTopic: Sendable {
     case pending(PendingReplica)
     /// It belongs here and could not be opened.
     /// - canPass: opening it is tried again.
-    /// - isReleased: it was held, and may now open with what it has.
-    case offline(canPass: Bool, isReleased: Bool = false)
+    case offline(canPass: Bool, past: ReplicaPast = .unopened)
     /// It stays offline until another replica can refill it, or the operator gives up its log.
     indirect case held(HeldReplica)
   }
@@ -79,8 +78,8 @@ final class HostedTopic: Sendable {
     self.slots.indices.compactMap { if case .offline(canPass: true, _) = self.slots[$0] { PartitionID(Int32($0)) } else { nil } }
   }
 
-  func isReleased(_ id: PartitionID) -> Bool {
-    if case .offline(_, let isReleased) = self.slots[Int(id.rawValue)] { isReleased } else { false }
+  func past(of id: PartitionID) -> ReplicaPast {
+    if case .offline(_, let past) = self.slots[Int(id.rawValue)] { past } else { .unopened }
   }
 
   var heldReplicas: [(partition: PartitionID, replica: HeldReplica)] {

@@ -341,6 +341,11 @@ final class Partition: Sendable {
   /// A write that was undone leaves the partition in service: room may come back. One that could not be undone does not.
   func noteAppendFailure(_ error: StorageError) {
     let isOnline = self.state.withLock { $0.log.state == .online } && !error.isDeviceFailureOnOpen
+    if isOnline, error.isNotFound {
+      // Somebody has removed its files. Opening it again shows what is left, and the other logs of the directory go on.
+      self.fail(.offline(path: self.topicPartition.description, reason: error.description))
+      return self.surroundings.directory.health.openAnew(self.key)
+    }
     if isOnline { self.events.record(.appendRefused(self.topicPartition, cause: error)) } else { self.fail(error) }
   }
 

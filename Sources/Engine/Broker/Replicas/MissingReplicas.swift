@@ -14,7 +14,24 @@ struct HeldReplica: Sendable {
   var foundIn: String?
 }
 
-/// Applies `MissingReplicaRule` to the replicas of a starting broker.
+/// What this process has done with a replica that is offline.
+enum ReplicaPast: Sendable {
+  case unopened
+  /// It was held, and may now open with what it has.
+  case released
+  case served
+}
+
+/// What a log has to satisfy to go into service.
+struct LogNeeds: Sendable {
+  var mustExist: Bool = false
+  /// It must have all the records that it had synced.
+  var mustBeComplete: Bool = false
+  /// Without its first segments, it may be set aside and copied again.
+  var mayStartOver: Bool = false
+}
+
+/// Applies `MissingReplicaRule` to the replicas of a starting broker, and to those that open later.
 final class MissingReplicas: Sendable {
   private let node: NodeContext
   private let directories: ServedDirectories
@@ -61,10 +78,31 @@ final class MissingReplicas: Sendable {
     return held
   }
 
-  /// Whether the replica has to be held if its log turns out to lack records.
-  func mustBeComplete(_ partition: PartitionImage, in image: MetadataImage) -> Bool {
+  /// For the first attempt to open a log that was found.
+  func needsAtStart(_ partition: PartitionImage, in image: MetadataImage) -> LogNeeds {
+    let hasOtherLeader: Bool = partition.hasLeader && partition.leader != self.node.config.nodeID
+    return LogNeeds(mustBeComplete: self.isElectable(partition, in: image), mayStartOver: hasOtherLeader || self.isLost(partition))
+  }
+
+  /// For a later attempt.
+  func needs(
+    of name: TopicPartition, _ topicID: KafkaUUID, _ partition: PartitionImage, after past: ReplicaPast, in image: MetadataImage
+  ) -> LogNeeds {
+    switch past {
+    case .released: return LogNeeds(mayStartOver: self.isLost(partition))
+    // Its leader remembers how far it had come, until the broker registers again. A shorter log could join the ISR on that.
+    case .served: return LogNeeds(mustExist: true, mustBeComplete: true)
+    case .unopened:
+      let isElectable: Bool = self.isElectable(partition, in: image)
+      return LogNeeds(mustExist: isElectable && self.formerHome(of: name, topicID) != nil, mustBeComplete: isElectable)
+    }
+  }
+
+  private func isElectable(_ partition: PartitionImage, in image: MetadataImage) -> Bool {
     !self.node.environment.makes(.recreatesMissingReplicas) && self.verdict(on: partition, log: .lost, in: image) != .open
   }
+
+  private func isLost(_ partition: PartitionImage) -> Bool { partition.directory(of: self.node.config.nodeID) == .lostDirectory }
 
   /// Holds a replica whose log was found, but lacks records. Nil for any other error.
   func hold(_ name: TopicPartition, _ topicID: KafkaUUID, ifIncomplete error: StorageError, isElectable: Bool) -> HeldReplica? {
@@ -80,11 +118,14 @@ final class MissingReplicas: Sendable {
   }
 
   /// Lets another holder lead in place of a replica whose log does not open. Its broker is alive, so nothing else would replace it.
-  func reportUnusable(_ key: TopicIDPartition, _ partition: PartitionImage) {
+  func reportUnusable(_ key: TopicIDPartition, _ partition: PartitionImage, _ error: StorageError, in image: MetadataImage) {
     let (holders, own): ([NodeID], NodeID) = (partition.inSyncReplicas + partition.eligibleLeaderReplicas, self.node.config.nodeID)
-    // The controller learns of a failed directory by itself.
-    guard holders.count > 1, holders.contains(own), self.directories[partition.directory(of: own)]?.health.hasFailed != true else { return }
+    // The controller learns of a failed directory by itself, and a shortage passes.
+    guard holders.contains(own), let home = self.directories[partition.directory(of: own)], !home.health.hasFailed else { return }
+    if case .disk(let cause) = error, cause.isTransient || cause.kind == .noSpace { return }
+    guard holders.contains(where: { $0 != own && (!error.canPass || image.isActive($0)) }) else { return }
     self.assignments.tell(key, isIn: .lostDirectory)
+    self.assignments.noteMove(of: key, from: .lostDirectory, to: home.id)
   }
 
   /// Accepts that a held replica may lack its first segments. Returns false if that has failed. Blocks.

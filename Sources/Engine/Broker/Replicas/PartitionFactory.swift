@@ -46,7 +46,7 @@ final class PartitionFactory: Sendable {
 
   /// Makes a partition's log; `assignRole` has to follow. What an earlier topic of this name left is set aside.
   func createLog(
-    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ config: TopicConfig, mustBeComplete: Bool = false
+    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ config: TopicConfig, _ needs: LogNeeds = LogNeeds()
   ) throws(StorageError) -> Partition {
     let settings = self.topicSettings.settings(config)
     let assigned = image.directory(of: self.node.config.nodeID)
@@ -57,6 +57,12 @@ final class PartitionFactory: Sendable {
     }
     try self.strays.requireNoLogInFailedDirectory(partition, image, home: directory)
     try self.strays.setTwinsAside(of: partition, topicID, in: directory, assigned: assigned)
+    if needs.mustExist {
+      let path: String = directory.store.directory(of: partition)
+      let exists: Bool
+      do throws(DiskError) { exists = try directory.store.disk.kind(of: path) != nil } catch { throw .disk(error) }
+      guard exists else { throw .notFound(path: path) }
+    }
     // An only replica that is given up leads again without an unclean election.
     let isReplacement = config.hasObjects && image.assignedReplicas.count == 1 && image.leaderEpoch > LeaderEpoch(0)
     func create() throws(StorageError) -> PartitionLog {
@@ -69,7 +75,7 @@ final class PartitionFactory: Sendable {
       guard case .alreadyExists = error else { throw error }
       guard let objection = try StrayLogs.objection(to: partition, in: directory, of: topicID) else {
         // Its own: the replica was here before, and its log goes on.
-        return try self.loadLog(partition, topicID, image, config, mustBeComplete: mustBeComplete)
+        return try self.loadLog(partition, topicID, image, config, needs)
       }
       do throws(DiskError) { try self.strays.setAside(partition, in: directory, reason: objection) } catch { throw .disk(error) }
       log = try create()
@@ -81,8 +87,7 @@ final class PartitionFactory: Sendable {
 
   /// Opens a partition's log; `assignRole` has to follow.
   func loadLog(
-    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ config: TopicConfig, mustBeComplete: Bool = false,
-    isStarting: Bool = false
+    _ partition: TopicPartition, _ topicID: KafkaUUID, _ image: PartitionImage, _ config: TopicConfig, _ needs: LogNeeds
   ) throws(StorageError) -> Partition {
     let settings = self.topicSettings.settings(config)
     let directory = self.directories.home(of: partition)
@@ -93,12 +98,10 @@ final class PartitionFactory: Sendable {
     do throws(StorageError) {
       log = try PartitionLog.open(
         in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log,
-        now: self.replicator.lease.timestamp(self.node.environment), mustBeComplete: mustBeComplete,
+        now: self.replicator.lease.timestamp(self.node.environment), mustBeComplete: needs.mustBeComplete,
         mustHaveStart: image.assignedReplicas.count > 1, report: &report)
     } catch {
-      // A replica that has served may be in the ISR, or on its way there, whatever the image says. An empty log would be elected.
-      let mayStartOver: Bool = assigned == .lostDirectory || isStarting && image.hasLeader && image.leader != self.node.config.nodeID
-      if case .startMissing(_, let offsets) = error, !mustBeComplete, mayStartOver {
+      if case .startMissing(_, let offsets) = error, !needs.mustBeComplete, needs.mayStartOver {
         let reason: String = "it lacks the segments of offsets \(offsets.lowerBound) to \(offsets.upperBound + -1), and is copied again"
         do throws(DiskError) { try self.strays.setAside(partition, in: directory, reason: reason) } catch { throw .disk(error) }
         return try self.createLog(partition, topicID, image, config)

@@ -146,13 +146,17 @@ final class PartitionLoader: Sendable {
       }
     }
     if let error = unreadable[name] { return .offline(canPass: error.canPass) }
-    let mustBeComplete = self.missing.mustBeComplete(partition, in: image)
-    let hold = { (error: StorageError) in self.missing.hold(name, topic.id, ifIncomplete: error, isElectable: mustBeComplete) }
+    let needs: LogNeeds = self.missing.needsAtStart(partition, in: image)
+    let hold = { (error: StorageError) -> HeldReplica? in
+      if let replica = self.missing.hold(name, topic.id, ifIncomplete: error, isElectable: needs.mustBeComplete) { return replica }
+      self.missing.reportUnusable(TopicIDPartition(topic.id, name.partition), partition, error, in: image)
+      return nil
+    }
     let slot = self.factory.slot(of: name, hold: hold) { () throws(StorageError) in
       guard present.contains(name) else { return try self.factory.createLog(name, topic.id, partition, config) }
       // One that could not be read or renamed is still there.
       try self.strays.setTwinsAside(of: name, topic.id, in: self.directories.home(of: name), assigned: assigned)
-      return try self.factory.loadLog(name, topic.id, partition, config, mustBeComplete: mustBeComplete, isStarting: true)
+      return try self.factory.loadLog(name, topic.id, partition, config, needs)
     }
     if case .hosted(let hosted) = slot { self.factory.assignRole(hosted, partition, image) }
     return slot

@@ -311,7 +311,7 @@ final class ReplicaManager: Sendable {
         else { return }
         PartitionFlusher(partition).noteHighWatermark()
         self.offlineRetries.ended(key, partition.ending)
-        let away = hosted.replacing(key.partition, with: .offline(canPass: true))
+        let away = hosted.replacing(key.partition, with: .offline(canPass: true, past: .served))
         self.publish(catalog.updated(image: catalog.image, removing: [], adding: [away]))
       }
       if !self.node.isShuttingDown { self.retryOfflinePartitions() }
@@ -320,18 +320,19 @@ final class ReplicaManager: Sendable {
 
   /// Tries once. What fails as before is not said again. A recovery may take long, so that changes of the metadata go on meanwhile.
   private func reopen(_ topicID: KafkaUUID, _ id: PartitionID) {
-    let begun = self.changing.withLock { _ -> (hosted: HostedTopic, image: PartitionImage, mustBeComplete: Bool)? in
+    let begun = self.changing.withLock { _ -> (hosted: HostedTopic, image: PartitionImage, metadata: MetadataImage)? in
       let catalog = self.cache.catalog
       guard let hosted = catalog.topic(.id(topicID)), let image = catalog.image.topic(topicID)?[id],
         hosted.retriablePartitions.contains(id), self.isOver(TopicIDPartition(topicID, id), image)
       else { return nil }
       self.reopening.withLock { $0 = TopicPartition(hosted.name, id) }
-      return (hosted, image, !hosted.isReleased(id) && self.missing.mustBeComplete(image, in: catalog.image))
+      return (hosted, image, catalog.image)
     }
     guard let begun else { return }
     let name = TopicPartition(begun.hosted.name, id)
+    let needs: LogNeeds = self.missing.needs(of: name, topicID, begun.image, after: begun.hosted.past(of: id), in: begun.metadata)
     let result = Result { () throws(StorageError) in
-      try self.factory.createLog(name, topicID, begun.image, begun.hosted.config, mustBeComplete: begun.mustBeComplete)
+      try self.factory.createLog(name, topicID, begun.image, begun.hosted.config, needs)
     }
     self.endReopening(name, topicID, begun.hosted.config, opened: try? result.get()) { hosted, image in
       self.publishReopened(name, in: hosted, image, result, begun.hosted.config)
@@ -390,17 +391,10 @@ final class ReplicaManager: Sendable {
       slot = .hosted(partition)
       opened = [partition]
     case .failure(let error):
+      self.missing.reportUnusable(TopicIDPartition(hosted.id, id), image, error, in: catalog.image)
       if error.canPass { return }
-      // It may have joined the ISR since this image.
-      if let replica = self.missing.hold(name, hosted.id, ifIncomplete: error, isElectable: true) {
-        slot = .held(replica)
-        // No change of the metadata follows that would release it.
-        if image.directory(of: self.node.config.nodeID) == .lostDirectory { self.background.soon { self.refillHeldReplicas() } }
-      } else {
-        self.node.events.record(.partitionOffline(name, cause: error))
-        self.missing.reportUnusable(TopicIDPartition(hosted.id, id), image)
-        slot = .offline(canPass: false)
-      }
+      self.node.events.record(.partitionOffline(name, cause: error))
+      slot = .offline(canPass: false)
     }
     self.publish(catalog.updated(image: catalog.image, removing: [], adding: [hosted.replacing(id, with: slot)]), opened: opened)
     self.partitionReplaced(hosted.name)
@@ -436,7 +430,7 @@ final class ReplicaManager: Sendable {
             isAnyLeft = true
             continue
           }
-          slots[Int(id.rawValue)] = .offline(canPass: true, isReleased: true)
+          slots[Int(id.rawValue)] = .offline(canPass: true, past: .released)
           released.append((topic.id, name))
         }
         if released.count > countBefore { topics.append(topic.with(slots)) }
@@ -485,7 +479,7 @@ final class ReplicaManager: Sendable {
         case .success(let current) = hosted.partition(name.partition), current === partition
       else { return nil }
       self.reopening.withLock { $0 = name }
-      let away = hosted.replacing(name.partition, with: .offline(canPass: true))
+      let away = hosted.replacing(name.partition, with: .offline(canPass: true, past: .served))
       self.publish(catalog.updated(image: catalog.image, removing: [], adding: [away]))
       // It misses the leader changes from here on.
       partition.resign(.notLeaderOrFollower)

@@ -80,14 +80,14 @@ def delete_records(node, before, timeout_ms=TIMEOUT_MS):
     return error(call(node, request).topics[0].partitions[0].error_code)
 
 
-def produce(node, records, timeout_ms=TIMEOUT_MS, transaction=None, timestamp=None, acks=-1, codec=0):
+def produce(node, records, timeout_ms=TIMEOUT_MS, transaction=None, timestamp=None, acks=-1, codec=0, version=3):
     """One batch, by default with acks=all. Each record is "KEY:VALUE", or only "KEY" for a tombstone."""
     producer_id, epoch, sequence = (transaction.producer_id, transaction.epoch, transaction.sequence) if transaction else (-1, -1, -1)
     builder = DefaultRecordBatchBuilder(2, codec, bool(transaction and transaction.name), producer_id, epoch, sequence, 1 << 20)
     for offset, record in enumerate(records):
         key, _, value = record.encode().partition(b":")
         builder.append(offset, timestamp, key, value or None, [])
-    request = producer.ProduceRequest[3](
+    request = producer.ProduceRequest[version](
         transactional_id=transaction and transaction.name, acks=acks, timeout_ms=timeout_ms,
         topic_data=[(TOPIC, [(0, bytes(builder.build()))])])
     return error(call(node, request).responses[0].partition_responses[0].error_code)

@@ -1,10 +1,12 @@
-"""A transaction coordinator whose metadata is late does not know that it was replaced. The producers use transaction version 1."""
+"""A coordinator whose metadata is late does not know that it was replaced. The producers begin with transaction version 1."""
+
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from kafka.protocol import admin, producer
+from kafka.protocol import admin, consumer, producer
 
 import single_requests as requests
-from single_requests import TOPIC, TRANSACTION, Transaction
+from single_requests import GROUP, TOPIC, TRANSACTION, Transaction
 
 
 @pytest.fixture
@@ -16,12 +18,12 @@ def others(cluster, number):
     return sorted(set(cluster.nodes) - {number})
 
 
-def replace_unnoticed(cluster, old):
+def replace_unnoticed(cluster, old, topic="__transaction_state", key="payments", kind=TRANSACTION):
     rest = others(cluster, old)
     cluster.delay_metadata(old)
-    request = admin.AlterPartitionReassignmentsRequest[0](timeout_ms=30_000, topics=[("__transaction_state", [(0, rest)])])
+    request = admin.AlterPartitionReassignmentsRequest[0](timeout_ms=30_000, topics=[(topic, [(0, rest)])])
     assert not requests.call(cluster.informed, request).responses[0].partitions[0].error_code
-    cluster.wait_for_all(lambda node: requests.find_coordinator(node, "payments", TRANSACTION) in rest, "another coordinator")
+    cluster.wait_for_all(lambda node: requests.find_coordinator(node, key, kind) in rest, "another coordinator")
 
 
 @pytest.mark.parametrize("commit", [True, False], ids=["commit", "abort"])
@@ -75,3 +77,57 @@ def test_it_does_not_verify_a_late_batch_of_an_aborted_transaction(cluster):
     transaction.write(["next:3"])
     transaction.end(commit=True)
     cluster.expect_records(["next:3"], "--read-committed")
+
+
+def write_in_version_2(cluster, transaction, record):
+    node = cluster.nodes[cluster.wait_for_leader()]
+    cluster.wait_for(lambda: requests.produce(node, [record], transaction=transaction, version=12) is None, "a write")
+
+
+def end_in_version_2(transaction, commit):
+    request = producer.EndTxnRequest[5](
+        transactional_id=transaction.name, producer_id=transaction.producer_id, producer_epoch=transaction.epoch, committed=commit)
+    transaction.epoch, transaction.sequence = transaction.ask(request).producer_epoch, 0
+
+
+@pytest.mark.parametrize("commit", [True, False], ids=["commit", "abort"])
+@pytest.mark.parametrize("late", ["marker", "coordinator"])
+def test_the_first_transaction_of_version_2_does_not_join_the_one_before(cluster, late, commit):
+    transaction = Transaction(cluster)
+    coordinator = transaction.coordinator()
+    first, leader = others(cluster, coordinator) if late == "marker" else (coordinator, coordinator)
+    cluster.create_topic([first, *others(cluster, first)] if late == "coordinator" else [first, leader], records=[])
+    transaction.write(["first:1"])
+    if late == "marker":
+        cluster.delay_metadata(coordinator)
+        cluster.reassign(leader)
+        cluster.wait_for_isr(leader)
+    else:
+        replace_unnoticed(cluster, coordinator)
+    transaction.end(commit)
+    if late == "coordinator":
+        cluster.wait_for(lambda: any(batch.is_control_batch for batch, _ in requests.stored_records(cluster.nodes[leader])), "the marker")
+
+    assert requests.produce(cluster.nodes[leader], ["second:2"], transaction=transaction, version=12) is not None
+    cluster.deliver_metadata()
+    write_in_version_2(cluster, transaction, "second:2")
+    end_in_version_2(transaction, not commit)
+    cluster.write(["last:3"])
+    cluster.expect_records(["first:1" if commit else "second:2", "last:3"], "--read-committed")
+
+
+def test_a_replaced_group_coordinator_deletes_nothing(cluster):
+    old = cluster.coordinator("billing", GROUP)
+    cluster.create_topic(others(cluster, old))
+    deletion = consumer.OffsetDeleteRequest[0](group_id="billing", topics=[(TOPIC, [(0,)])])
+    cluster.wait_for(lambda: requests.commit_offset(cluster.nodes[old], "billing", 1) is None, "a commit")
+    assert not requests.call(cluster.nodes[old], deletion).error_code
+    replace_unnoticed(cluster, old, "__consumer_offsets", "billing", GROUP)
+    new = cluster.nodes[cluster.coordinator("billing", GROUP)]
+    cluster.wait_for(lambda: requests.commit_offset(new, "billing", 42) is None, "a commit")
+
+    with ThreadPoolExecutor() as pool:
+        offset = pool.submit(requests.call, cluster.nodes[old], deletion)
+        group = pool.submit(requests.call, cluster.nodes[old], admin.DeleteGroupsRequest[1](groups_names=["billing"]))
+        assert offset.result().error_code and group.result().results[0].error_code
+    assert requests.committed_offset(new, "billing") == 42

@@ -118,7 +118,7 @@ extension TransactionMachine {
     if isNew { (stored.state, stored.startTime, stored.partitions) = (.ongoing, self.time, []) }
     let all = Set(stored.partitions).union(partitions)
     // Before version 2, the request may be for a later transaction, and only a write shows that no other coordinator has taken over.
-    if isNew || all.count > stored.partitions.count || version < 2 {
+    if isNew || all.count > stored.partitions.count || min(version, stored.clientVersion) < 2 {
       if self.mutant != .forgetsPartitions || isNew { stored.partitions = all.sorted() }
       stored.clientVersion = version
       self.entries[id]!.stored = stored

@@ -38,7 +38,7 @@ final class TransactionVerifier: Sendable {
     _ answer: @escaping @Sendable (ErrorCode, [TopicPartition]) -> Void
   ) {
     guard TransactionCoordinators.isUsable(claim.transactionalID) else { return answer(.invalidRequest, []) }
-    if !adds, let id = self.cache.partition(of: claim.transactionalID, .transactions),
+    if let id = self.cache.partition(of: claim.transactionalID, .transactions),
       let (_, epoch) = self.cache.catalog.leader(.name(InternalTopic.transactions.rawValue), id), epoch.rawValue < coordinatorEpoch
     {
       return answer(.notCoordinator, [])

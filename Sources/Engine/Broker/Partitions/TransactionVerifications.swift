@@ -20,6 +20,8 @@ struct TransactionVerification: Hashable, Sendable {
   var number: UInt64
   /// Of the producer's last marker in the partition. An earlier coordinator could still take that transaction for open.
   var coordinatorEpoch: Int32 = -1
+  /// The coordinator is asked to add the partition.
+  var adds: Bool = false
 }
 
 /// The producers for which a partition's leader has asked their coordinator. What ends a transaction ends the question, too: an answer that

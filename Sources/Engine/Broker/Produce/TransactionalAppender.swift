@@ -70,6 +70,7 @@ final class TransactionalAppender: Sendable {
   private func beginnings(in request: ProduceRequest, _ context: RequestContext) -> [TransactionBeginning] {
     if self.node.environment.makes(.trustsTransactions) { return [] }
     let catalog = self.cache.catalog
+    let adds: Bool = ProduceRequest.addsPartitions(context.version)
     var beginnings: [TransactionBeginning] = []
     for topic in request.topicData {
       let reference: TopicReference = context.version >= 13 ? .id(topic.topicId) : .name(topic.name)
@@ -81,7 +82,7 @@ final class TransactionalAppender: Sendable {
           case .success(let partition) = catalog.partition(reference, PartitionID(data.index)),
           // Refused in a moment.
           !TopicName.isInternal(partition.topicPartition.topic),
-          let verification = PartitionTransactions(partition).verification(of: header.producerID, header.producerEpoch)
+          let verification = PartitionTransactions(partition).verification(of: header.producerID, header.producerEpoch, adds: adds)
         else { continue }
         beginnings.append(
           .init(partition: partition.topicPartition, verification: verification, id: header.producerID, epoch: header.producerEpoch))

@@ -41,6 +41,8 @@ struct PartitionTransactions: Sendable {
   struct State: Sendable {
     fileprivate var verifications: TransactionVerifications = TransactionVerifications()
     fileprivate var markers: MarkerOrder = MarkerOrder()
+    /// The open transactions of version 2 that this leader has added the partition to, with their epochs.
+    fileprivate var added: [ProducerID: ProducerEpoch] = [:]
   }
 
   private let partition: Partition
@@ -51,14 +53,16 @@ struct PartitionTransactions: Sendable {
 
   /// What has to be asked of the producer's coordinator before a batch of its transaction is appended; nil: nothing, since the transaction
   /// is open here, or the append itself says what is wrong.
-  func verification(of producer: ProducerID, _ epoch: ProducerEpoch) -> TransactionVerification? {
+  ///
+  /// - Parameter adds: the batch is of transaction version 2. A producer can switch to that without a new epoch, so the open transaction
+  ///   may be its previous one, whose marker is on its way.
+  func verification(of producer: ProducerID, _ epoch: ProducerEpoch, adds: Bool) -> TransactionVerification? {
     self.partition.state.withLock { state in
-      guard state.replica.isActiveLeader, let producers = try? state.log.producerTable(),
-        producers[producer]?.hasOpenTransaction(in: epoch) != true
-      else { return nil }
+      guard state.replica.isActiveLeader, let producers = try? state.log.producerTable() else { return nil }
+      if producers[producer]?.hasOpenTransaction(in: epoch) == true, !adds || state.transactions.added[producer] == epoch { return nil }
       let number = state.transactions.verifications.begin(producer, now: self.partition.environment.now())
       return TransactionVerification(
-        leaderEpoch: state.replica.leader.epoch, number: number, coordinatorEpoch: producers[producer]?.coordinatorEpoch ?? -1)
+        leaderEpoch: state.replica.leader.epoch, number: number, coordinatorEpoch: producers[producer]?.coordinatorEpoch ?? -1, adds: adds)
     }
   }
 
@@ -71,7 +75,13 @@ struct PartitionTransactions: Sendable {
   private func refusal(
     ofTransactionOf producer: ProducerID, _ epoch: ProducerEpoch, _ proof: TransactionProof, _ state: inout Partition.State
   ) throws(StorageError) -> ErrorCode? {
-    if try state.log.producerTable()[producer]?.hasOpenTransaction(in: epoch) == true { return nil }
+    if case .verified(let verification) = proof, verification.adds, verification.leaderEpoch == state.replica.leader.epoch {
+      state.transactions.added[producer] = epoch
+    }
+    if try state.log.producerTable()[producer]?.hasOpenTransaction(in: epoch) == true {
+      if case .verified = proof { state.transactions.verifications.end(producer) }
+      return nil
+    }
     switch proof {
     case .waived: return nil
     case .none: return .invalidTxnState
@@ -110,6 +120,7 @@ struct PartitionTransactions: Sendable {
     if let attempt = marker.attempt, !state.transactions.markers.admits(attempt, for: topicID, in: state.replica.leader.epoch) {
       return .notLeaderOrFollower
     }
+    state.transactions.added[marker.producerID] = nil
     // From version 2 on, the marker's higher epoch keeps late batches out, and a pending verification is for the next transaction.
     if marker.transactionVersion < 2 { state.transactions.verifications.end(marker.producerID) }
     guard marker.transactionVersion >= 2, let producer = try state.log.producerTable()[marker.producerID],

@@ -163,11 +163,8 @@ extension GroupMachine {
     self.desk.answer(token, .deleteOffsets(.none, answer))
   }
 
+  /// Also if there is none: only a write shows that no other coordinator has taken over, and has one.
   private mutating func deleteOffset(_ group: String, _ partition: TopicPartition) {
-    guard
-      self.offsets[group]?[partition.topic, partition.partition] != nil
-        || self.offsets.isUnstable(group, partition)
-    else { return }
     self.write(.offset(group: group, partition, nil))
     if self.desk.mutant == .forgetsGroupsWithoutOffsets { self.offsets.forgetUnusedGroups() }
   }

@@ -377,6 +377,8 @@ public struct GroupMachine<Token: Sendable>: Sendable {
     for (_, partition) in self.offsets.pendingPartitions({ name, _ in ExactName(name) == ExactName(group) }) {
       self.write(.offset(group: group, partition, nil))
     }
+    // Only a write shows that no other coordinator has taken over.
+    if self.classicGroups[group] == nil, self.consumerGroups[group] == nil { self.write(.classicGroup(group, nil)) }
     self.deleteEmpty(group)
     return .none
   }

@@ -3,7 +3,7 @@
 import pytest
 from kafka.protocol import admin
 
-from changing_cluster import OLD
+from changing_cluster import HOUR_MS, OLD, SMALL_SEGMENTS
 from Harness.apus_process import apus
 from single_requests import TOPIC, call, produce
 
@@ -135,33 +135,62 @@ def test_a_second_attempt_to_open_a_log_notices_a_loss(brokers, tmp_path, lost):
     cluster.wait_for_isr(1, 2)
 
 
-def test_another_replica_leads_while_a_log_does_not_open(brokers, tmp_path):
+@pytest.mark.parametrize("broken", ["segment", "partition.metadata"])
+def test_another_replica_leads_while_a_log_does_not_open(brokers, tmp_path, broken):
     cluster = with_segments(brokers, [1, 2])
     cluster.restart(1)
     cluster.wait_for_isr(1, 2)
     cluster.stop(2, 1)
-    segment = cluster.segments(1)[1]
-    segment.rename(tmp_path / "aside")
-    segment.symlink_to(tmp_path / "absent")
+    file = cluster.segments(1)[1]
+    if broken == "segment":
+        file.rename(tmp_path / "aside")
+        file.symlink_to(tmp_path / "absent")
+    else:
+        (file := file.with_name(broken)).rename(tmp_path / "aside")
+        file.write_text("garbled")
     cluster.restart(1)
     cluster.restart(2)
     cluster.wait_for(lambda: cluster.leader_id() == 2, "broker 2 leads")
     cluster.expect_records(OLD)
-    (tmp_path / "aside").rename(tmp_path / "absent")
     cluster.stop(1)
+    (tmp_path / "aside").replace(file)
     cluster.restart(1)
     cluster.wait_for_isr(1, 2)
 
 
-def test_another_replica_leads_after_the_leaders_directory_was_removed(brokers, tmp_path):
+@pytest.mark.parametrize("removed", ["directory", "files"])
+@pytest.mark.parametrize(("victim", "other"), [(2, 3), (3, 2)], ids=["leader", "follower"])
+def test_a_replica_that_is_removed_under_its_broker_leaves_the_isr(brokers, tmp_path, victim, other, removed):
     cluster = with_segments(brokers, [2, 1, 3])
-    (cluster.nodes[2].data / f"{TOPIC}-0").rename(tmp_path / "aside")
-    assert produce(cluster.nodes[2], ["filler:" + "x" * 4_000]) == "KAFKA_STORAGE_ERROR"
-    cluster.wait_for_isr(3)
+    directory = cluster.nodes[victim].data / f"{TOPIC}-0"
+    if removed == "directory":
+        directory.rename(tmp_path / "aside")
+    else:
+        for file in list(directory.iterdir()):
+            file.unlink()
+    assert produce(cluster.nodes[2], ["filler:" + "x" * 4_000], acks=1) == ("KAFKA_STORAGE_ERROR" if victim == 2 else None)
+    cluster.wait_for_isr(other)
+    cluster.stop(victim)
+    cluster.restart(victim)
+    cluster.wait_for_isr(2, 3)
+    cluster.stop(other)
     cluster.expect_records(OLD)
+
+
+def test_compaction_does_not_hide_a_lost_segment(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2], {**SMALL_SEGMENTS, "cleanup.policy": "compact", "min.compaction.lag.ms": HOUR_MS}, records=[])
+    for records in (["first:1"], ["kept:" + "y" * 200], ["last:1"]):
+        cluster.write(records)
+        cluster.close_segment()
+    cluster.stop(1)
+    lose(next(segment for segment in cluster.segments(1) if b"kept" in segment.read_bytes()))
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.alter("min.compaction.lag.ms", 0)
+    cluster.wait_for(lambda: b"kept" in cluster.log_bytes(1), "the repair")
     cluster.stop(2)
-    cluster.restart(1, 2)
-    cluster.wait_for_isr(1, 2, 3)
+    cluster.expect_records(["first:1", "kept:" + "y" * 200, "last:1"])
 
 
 def test_a_read_finds_a_gap_before_an_empty_segment(brokers):

@@ -319,6 +319,15 @@ struct LocalSegments: Sendable {
   /// From here on each batch continues where the previous one ends. Below, compaction may have left gaps.
   var wholeFrom: Offset { self.store.checkpoints.wholeFrom(self.topicPartition) }
 
+  /// Throws if a closed segment below `end` stops short of the next one. After a compaction, that loss would pass for its work.
+  mutating func requireNoGaps(below end: Offset) throws(StorageError) {
+    let wholeFrom: Offset = self.wholeFrom
+    for index in 0..<self.activeIndex where self.endOffset(of: index) > wholeFrom && self.endOffset(of: index) <= end {
+      guard try self.position(of: self.endOffset(of: index) + -1, in: index) >= self.all[index].byteCount else { continue }
+      throw .corrupt(path: self.all[index].log.path, position: self.all[index].byteCount, reason: "gap before the next segment")
+    }
+  }
+
   func expectedHeaders(of index: Int, epochs: LeaderEpochCache) -> ExpectedHeaders {
     ExpectedHeaders(endOffset: self.endOffset(of: index), wholeFrom: self.wholeFrom, leaderEpochs: epochs, format: self.store.format)
   }

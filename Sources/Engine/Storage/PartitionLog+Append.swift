@@ -224,6 +224,10 @@ extension PartitionLog {
 
   mutating func rollActive(now: Timestamp) throws(StorageError) {
     guard self.activeSegmentBaseOffset < self.logEndOffset else { return }
+    // In a directory that was emptied, the next start would take the new segment for the first.
+    if self.segments.active.byteCount > 0 {
+      _ = try onDisk { () throws(DiskError) in try self.store.disk.byteCount(of: self.segments.active.log.path) }
+    }
     let snapshot = try self.producers.snapshotAtEnd(of: &self.segments)
     try self.addSegment(now: now)
     if let snapshot { self.producers.snapshots.add(snapshot) }

@@ -9,7 +9,7 @@ final class LogDirectoryHealth: Sendable {
   private struct State: Sendable {
     var failure: StorageError?
     var tell: (@Sendable (StorageError) -> Void)?
-    var retry: (@Sendable (TopicIDPartition) -> Void)?
+    var withdraw: (@Sendable (TopicIDPartition, _ canPass: Bool) -> Void)?
   }
   private let state = Mutex(State())
 
@@ -21,20 +21,22 @@ final class LogDirectoryHealth: Sendable {
   ///
   /// - Parameters:
   ///   - tell: the disk failed; once at most.
-  ///   - retry: a log is to be opened anew.
-  func onFailure(_ tell: @escaping @Sendable (StorageError) -> Void, retry: @escaping @Sendable (TopicIDPartition) -> Void) {
-    self.state.withLock { ($0.tell, $0.retry) = (tell, retry) }
+  ///   - withdraw: a log is out of service. If that can pass, it is to be opened anew.
+  func onFailure(_ tell: @escaping @Sendable (StorageError) -> Void, withdraw: @escaping @Sendable (TopicIDPartition, Bool) -> Void) {
+    self.state.withLock { ($0.tell, $0.withdraw) = (tell, withdraw) }
   }
 
   /// A partition's log went out of service. Where the disk is to blame all that it holds is in doubt: a call for want of a descriptor did
   /// nothing, though it may have come in the middle of a cut, and bytes that are not what was written are one log's own trouble.
   func report(_ error: StorageError, of partition: TopicIDPartition) {
     guard case .disk(let cause) = error else { return }
-    if cause.isTransient { self.openAnew(partition) } else { self.fail(error) }
+    if cause.isTransient { self.withdraw(partition, canPass: true) } else { self.fail(error) }
   }
 
-  /// Has a log that is out of service opened again, unless the directory has failed.
-  func openAnew(_ partition: TopicIDPartition) { self.state.withLock { $0.failure == nil ? $0.retry : nil }?(partition) }
+  /// Reports one log as out of service, unless the whole directory is.
+  func withdraw(_ partition: TopicIDPartition, canPass: Bool) {
+    self.state.withLock { $0.failure == nil ? $0.withdraw : nil }?(partition, canPass)
+  }
 
   /// Takes the directory offline.
   func fail(_ error: StorageError) {

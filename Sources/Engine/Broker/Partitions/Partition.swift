@@ -342,9 +342,9 @@ final class Partition: Sendable {
   func noteAppendFailure(_ error: StorageError) {
     let isOnline = self.state.withLock { $0.log.state == .online } && !error.isDeviceFailureOnOpen
     if isOnline, error.isNotFound {
-      // Somebody has removed its files. Opening it again shows what is left, and the other logs of the directory go on.
+      // Somebody has removed its files. Only a start can judge what is left. The other logs of the directory go on.
       self.fail(.offline(path: self.topicPartition.description, reason: error.description))
-      return self.surroundings.directory.health.openAnew(self.key)
+      return self.surroundings.directory.health.withdraw(self.key, canPass: false)
     }
     if isOnline { self.events.record(.appendRefused(self.topicPartition, cause: error)) } else { self.fail(error) }
   }

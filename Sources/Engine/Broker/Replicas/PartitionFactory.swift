@@ -77,6 +77,7 @@ final class PartitionFactory: Sendable {
         // Its own: the replica was here before, and its log goes on.
         return try self.loadLog(partition, topicID, image, config, needs)
       }
+      if needs.mustExist { throw .offline(path: directory.store.directory(of: partition), reason: objection) }
       do throws(DiskError) { try self.strays.setAside(partition, in: directory, reason: objection) } catch { throw .disk(error) }
       log = try create()
     }

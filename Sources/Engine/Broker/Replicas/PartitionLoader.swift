@@ -136,6 +136,7 @@ final class PartitionLoader: Sendable {
     guard partition.isReplica(self.node.config.nodeID) else { return .elsewhere }
     let name = TopicPartition(topic.name, PartitionID(Int32(index)))
     let assigned = partition.directory(of: self.node.config.nodeID)
+    let key: TopicIDPartition = TopicIDPartition(topic.id, name.partition)
     if let replica = held[name] {
       do throws(StorageError) {
         if replica.log == .found { try self.strays.settleMove(of: name, topic.id, assigned: assigned, isHeld: true) }
@@ -145,11 +146,14 @@ final class PartitionLoader: Sendable {
         return .offline(canPass: false)
       }
     }
-    if let error = unreadable[name] { return .offline(canPass: error.canPass) }
+    if let error = unreadable[name] {
+      self.missing.reportUnusable(key, partition, error, in: image)
+      return .offline(canPass: error.canPass)
+    }
     let needs: LogNeeds = self.missing.needsAtStart(partition, in: image)
     let hold = { (error: StorageError) -> HeldReplica? in
       if let replica = self.missing.hold(name, topic.id, ifIncomplete: error, isElectable: needs.mustBeComplete) { return replica }
-      self.missing.reportUnusable(TopicIDPartition(topic.id, name.partition), partition, error, in: image)
+      self.missing.reportUnusable(key, partition, error, in: image)
       return nil
     }
     let slot = self.factory.slot(of: name, hold: hold) { () throws(StorageError) in

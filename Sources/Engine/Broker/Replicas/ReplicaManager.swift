@@ -64,7 +64,7 @@ final class ReplicaManager: Sendable {
   func attach(_ topics: [HostedTopic], _ image: MetadataImage) {
     self.publish(self.cache.catalog.updated(image: image, removing: [], adding: topics), opened: topics.flatMap { $0.hostedPartitions })
     // They follow as soon as they are loaded, and what was said of their logs by now was said of partitions that nobody knew.
-    for partition in self.cache.catalog.hostedPartitions where partition.hasFailed { self.openAnew(partition.key) }
+    for partition in self.cache.catalog.hostedPartitions where partition.hasFailed { self.withdraw(partition.key, canPass: true) }
   }
 
   /// Makes partitions leaders or followers, and then publishes the new image to requests. Logs are created and deleted afterwards.
@@ -301,8 +301,8 @@ final class ReplicaManager: Sendable {
     }
   }
 
-  /// A log went out of service for a reason that can pass, with its files between two states: opened anew, it reads how far it goes.
-  func openAnew(_ key: TopicIDPartition) {
+  /// A log went out of service. If that can pass, its files are between two states: opened anew, it reads how far it goes.
+  func withdraw(_ key: TopicIDPartition, canPass: Bool) {
     self.background.soon {
       self.changing.withLock { _ in
         let catalog = self.cache.catalog
@@ -311,7 +311,8 @@ final class ReplicaManager: Sendable {
         else { return }
         PartitionFlusher(partition).noteHighWatermark()
         self.offlineRetries.ended(key, partition.ending)
-        let away = hosted.replacing(key.partition, with: .offline(canPass: true, past: .served))
+        if !canPass, let image = catalog.image.partition(key) { self.missing.reportUnusable(key, image, nil, in: catalog.image) }
+        let away = hosted.replacing(key.partition, with: .offline(canPass: canPass, past: .served))
         self.publish(catalog.updated(image: catalog.image, removing: [], adding: [away]))
       }
       if !self.node.isShuttingDown { self.retryOfflinePartitions() }

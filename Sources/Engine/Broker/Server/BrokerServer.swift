@@ -76,7 +76,7 @@ final class BrokerServer: Sendable {
     replicator.connect(to: channel)
     for directory in logs.directories.all {
       directory.health.onFailure(
-        { [weak self] in self?.directoryFailed(directory, $0) }, retry: { [weak replicas] in replicas?.openAnew($0) })
+        { [weak self] in self?.directoryFailed(directory, $0) }, withdraw: { [weak replicas] in replicas?.withdraw($0, canPass: $1) })
     }
   }
 

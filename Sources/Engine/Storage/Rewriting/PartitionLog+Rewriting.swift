@@ -81,6 +81,7 @@ extension PartitionLog {
   ) throws(StorageError) -> LogRewrite? {
     try self.requireOnline()
     if candidate.endOffset > self.activeSegmentBaseOffset { return nil }
+    try self.segments.requireNoGaps(below: candidate.endOffset)
     let plan = self.rewritePlan(now)
     // Written down before the first segment takes its place.
     self.store.checkpoints.expectGaps(below: candidate.endOffset, in: self.topicPartition)

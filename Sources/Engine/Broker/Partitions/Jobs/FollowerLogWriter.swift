@@ -129,6 +129,10 @@ struct FollowerLogWriter: Sendable {
       effects.failure = error
       return .appendFailed(error.errorCode)
     }
+    if error.isNotFound {
+      effects.appendFailure = error
+      return .appendFailed(error.errorCode)
+    }
     if state.appendFailures.fail() { self.partition.events.record(.appendRefused(self.partition.topicPartition, cause: error)) }
     // Between two segments a part may be there already.
     if let follower = state.replica.follower, state.log.logEndOffset > follower.log.logEndOffset {

@@ -131,3 +131,19 @@ def test_a_replaced_group_coordinator_deletes_nothing(cluster):
         group = pool.submit(requests.call, cluster.nodes[old], admin.DeleteGroupsRequest[1](groups_names=["billing"]))
         assert offset.result().error_code and group.result().results[0].error_code
     assert requests.committed_offset(new, "billing") == 42
+
+
+def test_a_recreated_topic_inherits_no_offset_with_its_own_retention(brokers):
+    cluster = brokers(2, {"offsets.topic.replication.factor": 1})
+    coordinator = cluster.coordinator("billing", GROUP)
+    node = cluster.nodes[coordinator]
+    cluster.create_topic(others(cluster, coordinator))
+    commit = consumer.OffsetCommitRequest[2](
+        group_id="billing", generation_id_or_member_epoch=-1, member_id="", retention_time_ms=86_400_000, topics=[(TOPIC, [(0, 70, "")])])
+    cluster.wait_for(lambda: not requests.call(node, commit).topics[0].partitions[0].error_code, "a commit")
+    cluster.kill(coordinator)
+    assert requests.delete_topic(cluster.informed) is None
+    cluster.create_topic(others(cluster, coordinator))
+    cluster.restart(coordinator)
+    cluster.wait_for(lambda: requests.committed_offset(node, "billing") is not None, "the coordinator has loaded")
+    assert requests.committed_offset(node, "billing") == -1

@@ -16,9 +16,9 @@ extension GroupRecord {
         OffsetCommitValue(
           offset: offset.offset.rawValue, leaderEpoch: offset.leaderEpoch.rawValue, metadata: offset.metadata,
           commitTimestamp: offset.commitTime.rawValue, expireTimestamp: offset.expireTime.rawValue,
-          topicId: offset.topicID, copyEpoch: offset.copyEpoch
-          // Version 1 alone says when an offset expires, and has neither a leader epoch nor a topic's id.
-        ).encodedVersionPrefixed(version: offset.expireTime == .none ? 4 : 1).buffer
+          topicId: offset.topicID, copyEpoch: offset.copyEpoch, expiresAt: offset.expireTime.rawValue
+          // Kafka reads an expiry only from version 1. That lacks the topic ID, without which a new topic could inherit the offset.
+        ).encodedVersionPrefixed(version: offset.expireTime == .none || offset.topicID != .zero ? 4 : 1).buffer
       }
       return (key.encodedVersionPrefixed(version: 1).buffer, value)
     case .classicGroup(let group, let stored):
@@ -42,7 +42,7 @@ extension GroupRecord {
         let value = try OffsetCommitValue(decodingVersionPrefixed: value)
         offset = CommittedOffset(
           offset: Offset(value.offset), leaderEpoch: LeaderEpoch(value.leaderEpoch), metadata: value.metadata,
-          commitTime: Timestamp(value.commitTimestamp), expireTime: Timestamp(value.expireTimestamp),
+          commitTime: Timestamp(value.commitTimestamp), expireTime: Timestamp(max(value.expireTimestamp, value.expiresAt)),
           topicID: value.topicId)
         offset?.copyEpoch = value.copyEpoch
       }

@@ -34,6 +34,11 @@ struct FirstSegmentFile: Sendable {
     try? SmallFile.replace(self.path, with: Array("\(baseOffset.rawValue)\n".utf8), on: self.disk, synced: false)
   }
 
+  /// For a roll, which must not wait for a rename. A file that exists is up to date.
+  func create(_ baseOffset: Offset) {
+    try? SmallFile.write(Array("\(baseOffset.rawValue)\n".utf8), to: self.disk.open(self.path, .createNew), at: 0)
+  }
+
   /// The directory must be synced before a segment is deleted. Returns whether there was a file.
   @discardableResult func remove() throws(DiskError) -> Bool {
     guard try self.disk.kind(of: self.path) != nil else { return false }

@@ -83,7 +83,9 @@ struct LocalRead: Sendable {
     segments.rememberRead(stop, insteadOf: self.offset)
     slice.byteCount = Int(stop.position - start)
     switch try segments[index].content() {
-    case .plain(let file): (slice.file, slice.tail) = (file, segments[index].tail)
+    case .plain(let file):
+      (slice.file, slice.tail) = (file, segments[index].tail)
+      segments.lentEnd = max(segments.lentEnd, stop.offset)
     case .sealed(let sealed): slice.memory = if let memory { memory } else { try sealed.pieces(at: start, count: slice.byteCount) }
     }
     slice.nextOffset = stop.offset

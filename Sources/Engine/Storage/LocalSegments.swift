@@ -23,6 +23,8 @@ struct LocalSegments: Sendable {
   /// What was repaired in the log's directory since `takeNotices`.
   private(set) var notices: [StorageNotice] = []
   private var boundaries: BoundaryCache = BoundaryCache()
+  /// Reads have returned file regions up to this offset. A socket reads those at any later time.
+  var lentEnd: Offset = .zero
   private let topicPartition: TopicPartition
   private let directory: String
   private let store: LogDirectory
@@ -195,6 +197,7 @@ struct LocalSegments: Sendable {
   /// Whether a batch belongs in a new segment.
   mutating func needsRoll(for header: BatchHeader, now: Timestamp) throws(StorageError) -> Bool {
     let index = self.activeIndex
+    if self.all[index].takesNoAppends { return true }
     if self.all[index].byteCount > 0, self.all[index].firstTimestamp == nil { try self.all[index].readFirstTimestamp() }
     let reason = self.all[index].rollRule.reason(
       toRollFor: header.totalByteCount, lastOffset: header.lastOffset, maxTimestamp: header.maxTimestamp, config: self.config, now: now)
@@ -526,8 +529,9 @@ struct LocalSegments: Sendable {
   }
 
   /// Cuts the active segment at a batch boundary, durably. Blocks.
-  mutating func cutActive(to position: Int64, epochs: LeaderEpochCache) throws(StorageError) {
+  mutating func cutActive(to position: Int64, offset: Offset, epochs: LeaderEpochCache) throws(StorageError) {
     let index = self.activeIndex
+    let isLent: Bool = position < self.all[index].byteCount && (offset < self.lentEnd || self.all[index].takesNoAppends)
     if self.all[index].sealed != nil {
       let expected = self.expectedHeaders(of: index, epochs: epochs)
       self.all[index] = try self.all[index].unsealed(upTo: position, expected, in: self.directory, of: self.store)
@@ -540,9 +544,15 @@ struct LocalSegments: Sendable {
       try self.all[index].truncate(file, to: position)
       // A power loss that undid the cut would bring back what was replaced since.
       try file.sync()
+      if isLent, position == 0 {
+        // No new segment can follow an empty one, so it gets a new file.
+        try SmallFile.replace(self.all[index].log.path, with: [], on: self.store.disk)
+        self.all[index].close()
+      }
       try self.store.disk.syncDirectory(self.directory)
     }
     self.all[index].noteSyncedCut(to: position)
+    self.all[index].takesNoAppends = position > 0 && (isLent || self.all[index].takesNoAppends)
     if position == 0 {
       self.all[index].resetIndexes()
       self.endOffset = self.all[index].baseOffset

@@ -79,12 +79,16 @@ extension PartitionLog {
   /// whole batch.
   ///
   /// - Parameter leaderEnd: up to where the leader's log may have such gaps.
+  /// - Parameter leaderEpoch: of the fetch. A later batch shows that the sender's file was truncated and refilled during the response.
   public mutating func appendAsFollower(
-    _ batches: ByteBuffer, leaderEnd: Offset = .zero, now: Timestamp
+    _ batches: ByteBuffer, leaderEnd: Offset = .zero, leaderEpoch: LeaderEpoch? = nil, now: Timestamp
   ) throws(StorageError) -> AppendResult? {
     try self.requireOnline()
     let headers = try self.checkReplicated(batches)
     guard let first = headers.first, let last = headers.last else { return nil }
+    if let leaderEpoch, let later = headers.first(where: { $0.partitionLeaderEpoch > leaderEpoch }) {
+      throw .invalidBatch(reason: "the batch at offset \(later.baseOffset) is of a later leader epoch than the fetch")
+    }
     let isCompacted = first.baseOffset != self.logEndOffset || headers.contains { $0.recordCount != $0.lastOffsetDelta &+ 1 }
     if isCompacted || zip(headers, headers.dropFirst()).contains(where: { $0.nextOffset != $1.baseOffset }) {
       try self.store.checkpoints.allowGaps(below: last.nextOffset, foreseen: leaderEnd, in: self.topicPartition)
@@ -232,6 +236,6 @@ extension PartitionLog {
     try self.addSegment(now: now)
     if let snapshot { self.producers.snapshots.add(snapshot) }
     try self.segments.finishRoll()
-    if self.segments.count == 2 { self.segments.noteFirst() }
+    if self.segments.count == 2 { self.segments.firstFile?.create(self.segments.baseOffset) }
   }
 }

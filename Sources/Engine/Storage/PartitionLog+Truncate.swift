@@ -25,7 +25,7 @@ extension PartitionLog {
       let pending = self.producers.snapshots.pending.map { $0.offset }
       try self.producers.snapshots.removeFiles { $0 > end || pending.contains($0) }
       while self.segments.activeIndex > index { try self.segments.removeLast() }
-      try self.segments.cutActive(to: position, epochs: self.epochs.cache)
+      try self.segments.cutActive(to: position, offset: end, epochs: self.epochs.cache)
     } catch {
       self.takeOffline("truncation to offset \(offset) failed: \(error)")
       throw error

@@ -52,6 +52,8 @@ struct Segment: Sendable {
   var createdAt: Timestamp
   /// It was tried to seal it, and it would not have shrunk.
   var resistsSealing = false
+  /// It was cut below bytes that a response may still be sending from its file. Nothing may take their place.
+  var takesNoAppends: Bool = false
   /// Holds the file open while it has bytes that are not synced.
   private(set) var unsyncedFile: (any DiskFile)?
   /// From here on this process has written the file or checked it, which is enough to give it out.

@@ -179,7 +179,7 @@ struct BlockingWorkTests {
     cluster.run(.seconds(3))
     #expect(Dictionary(grouping: calls.followerSyncs, by: \.lane).values.map(\.count) == Array(repeating: 2, count: 12))
     #expect(calls.outsideLanes == [])
-    for partition in 0..<12 as Range<Int32> { #expect(try cluster.consume(from: 1, partition: partition).values == ["a", "b"]) }
+    for partition in 0..<12 as Range<Int32> { #expect(try cluster.consumeAll(from: 1, partition: partition) == ["a", "b"]) }
   }
 
   @Test("A fetch during a truncation gets a retriable error at once")
@@ -193,7 +193,7 @@ struct BlockingWorkTests {
     }
     cluster.run(.seconds(3))
     #expect(errors.withLock { $0 } == [.offsetNotAvailable, .offsetNotAvailable])
-    #expect(try cluster.consume(from: 1).values == ["a", "b"])
+    #expect(try cluster.consumeAll(from: 1) == ["a", "b"])
   }
 
   /// Lets `fill` write to broker 1 while broker 2 is down, then restarts broker 2 and records its calls while it catches up.

@@ -33,6 +33,22 @@ import VirtualWorld
     return faulty.store.checkpointedHighWatermark(of: faulty.partition)
   }
 
+  @Test func aSliceThatWasCutNeverShowsLaterRecords() throws {
+    var faulty = try FaultyLog(LogConfig())
+    for value in UInt8(1)...3 { try faulty.log.append(makeBatch(values: [[value]])) }
+    let slice = try faulty.log.read(from: Offset(1), maxBytes: 1 << 20, upTo: Offset(3), minOneBatch: true)
+    // The second cut takes the segment that has followed the first.
+    for _ in 0..<2 {
+      try faulty.log.truncate(to: Offset(1), now: Timestamp(0))
+      for value in UInt8(4)...5 { try faulty.log.append(makeBatch(values: [[value]])) }
+      #expect(try slice.file?.byteCount() == slice.position)
+    }
+    try faulty.log.flush()
+    faulty.disk.losePower(modes: [.all])
+    try faulty.reopen()
+    #expect(faulty.log.logEndOffset == Offset(3))
+  }
+
   @Test(arguments: [Offset(0), Offset(1)]) func recordsAfterATruncationDoNotPassForCommitted(end: Offset) throws {
     var faulty = try self.committedLog(keys: "abc")
     try faulty.log.truncate(to: end, now: Timestamp(0))

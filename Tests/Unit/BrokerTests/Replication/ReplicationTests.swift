@@ -109,7 +109,7 @@ struct BrokerReplicationTests {
     #expect(told?.responses[0].partitionResponses[0].errorCode == .notLeaderOrFollower)
     #expect(told?.responses[0].partitionResponses[0].currentLeader.leaderId == 2, "KIP-951, for a produce that waited")
     cluster.run(.seconds(3))
-    for id in 1...3 as ClosedRange<Int32> { #expect(try cluster.consume(from: id).values == ["a", "b", "c"]) }
+    for id in 1...3 as ClosedRange<Int32> { #expect(try cluster.consumeAll(from: id) == ["a", "b", "c"]) }
     let cuts = cluster[1].events.all.compactMap { if case .replica(_, .truncated(let from, let to, _)) = $0 { (from, to) } else { nil } }
     #expect(cuts.map(\.0) == [Offset(4)] && cuts.map(\.1) == [Offset(2)], "\(cluster[1].events.all)")
     #expect(cluster.inSync == [1, 2, 3])

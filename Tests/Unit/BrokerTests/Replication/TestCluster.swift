@@ -260,4 +260,13 @@ final class TestCluster {
     let data = try #require(try self.wait(pending)?.onlyPartition)
     return (try data.values(), data)
   }
+
+  /// A fetch ends with its segment.
+  func consumeAll(from id: Int32, partition: Int32 = 0) throws -> [String] {
+    var (values, offset) = ([String](), Int64(0))
+    while case let (some, data) = try self.consume(from: id, partition: partition, offset: offset), let last = try data.offsets().last {
+      (values, offset) = (values + some, last + 1)
+    }
+    return values
+  }
 }

@@ -112,7 +112,8 @@ struct FollowerLogWriter: Sendable {
       var start = state.log.logStartOffset
       // The log may have restarted at a batch that holds the leader's log start offset. Ours is to begin there as well.
       if start == state.log.logEndOffset { start = max(start, state.replica.follower?.log.logStartOffset ?? start) }
-      let appended = try state.log.appendAsFollower(records, leaderEnd: answer.highWatermark, now: now)
+      let epoch: LeaderEpoch? = state.replica.follower?.epoch
+      let appended = try state.log.appendAsFollower(records, leaderEnd: answer.highWatermark, leaderEpoch: epoch, now: now)
       if state.log.logStartOffset < start { try LogStartRecorder(self.partition).advance(to: min(start, state.log.logEndOffset), &state) }
       if appended == nil { return .appendFailed(.corruptMessage) }
       state.appendFailures.succeed()

@@ -4,11 +4,12 @@ import threading
 import time
 
 import pytest
+from kafka.protocol import admin
 
 import single_requests as requests
 from changing_cluster import NEW, happens_within
 from Harness.frame_relay import FrameRelay
-from single_requests import Transaction
+from single_requests import TOPIC, Transaction
 
 WRITE_TXN_MARKERS = 27
 
@@ -65,6 +66,43 @@ def test_a_late_marker_leaves_the_next_transaction_alone(brokers, request, marke
     # A consumer reads this record only after both transactions have ended.
     cluster.write(["last:value"])
     cluster.expect_records([*(NEW if marker == "abort" else ["first:value"]), "last:value"], "--read-committed")
+
+
+def test_a_move_between_log_directories_keeps_the_order_of_markers(brokers, request, tmp_path):
+    cluster = brokers(3)
+    transaction = Transaction(cluster)
+    leader = min(set(cluster.nodes) - {transaction.coordinator()})
+    node = cluster.nodes[leader]
+    disks = [node.data, tmp_path / "second"]
+    node.settings["log.dirs"] = ",".join(map(str, disks))
+    relay = delay_first_marker(cluster, leader, request)
+    cluster.create_topic([leader], records=[])
+    transaction.write(["aborted:value"])
+    transaction.end(commit=False)
+    cluster.wait_for(lambda: has_marker(node), "the retry of the marker")
+
+    source, target = sorted(disks, key=lambda disk: not (disk / f"{TOPIC}-0").exists())
+    requests.call(node, admin.AlterReplicaLogDirsRequest[1](dirs=[(str(target), [(TOPIC, [0])])]))
+    cluster.wait_for(lambda: not (source / f"{TOPIC}-0").exists(), "the move")
+    deliver_marker_during_next_transaction(relay, transaction, commit=True)
+    cluster.expect_records(NEW, "--read-committed")
+
+
+def test_a_replaced_coordinators_marker_arrives_after_the_producer_has_expired(brokers, request):
+    cluster = brokers(3, {"producer.id.expiration.check.interval.ms": 100, "producer.id.expiration.ms": 500})
+    transaction = Transaction(cluster)
+    old = transaction.coordinator()
+    leader = min(set(cluster.nodes) - {old})
+    relay = delay_first_marker(cluster, leader, request)
+    cluster.create_topic([leader], records=[])
+    transaction.write(["aborted:value"])
+    transaction.end(commit=False)
+    cluster.wait_for(lambda: not relay.is_armed, "the marker is on its way")
+    cluster.kill(old)
+    cluster.wait_for(lambda: has_marker(cluster.nodes[leader]), "the next coordinator's marker")
+    time.sleep(2)
+    deliver_marker_during_next_transaction(relay, transaction, commit=True)
+    cluster.expect_records(NEW, "--read-committed")
 
 
 def test_a_late_marker_reaches_a_recreated_topic(brokers, request):

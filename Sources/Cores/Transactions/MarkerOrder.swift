@@ -22,6 +22,9 @@ public struct MarkerOrder: Sendable {
   private static let senderCountMax: Int = 256
   /// The sender that was heard last comes last.
   private var latest: [MarkerAttempt] = []
+  private static let producerCountMax: Int = 1_024
+  /// The coordinator epochs of the latest producers' markers, in two generations.
+  private var coordinators: (new: [ProducerID: Int32], old: [ProducerID: Int32]) = ([:], [:])
 
   public init() {}
 
@@ -34,6 +37,14 @@ public struct MarkerOrder: Sendable {
     }
     if self.latest.count == Self.senderCountMax { self.latest.removeFirst() }
     self.latest.append(attempt)
+    return true
+  }
+
+  /// Rejects the marker of a replaced coordinator. The log does that too, but only until the producer's state expires.
+  public mutating func admits(coordinatorEpoch epoch: Int32, of producer: ProducerID) -> Bool {
+    guard epoch >= self.coordinators.new[producer] ?? self.coordinators.old[producer] ?? epoch else { return false }
+    if self.coordinators.new.count == Self.producerCountMax { self.coordinators = ([:], self.coordinators.new) }
+    self.coordinators.new[producer] = epoch
     return true
   }
 }

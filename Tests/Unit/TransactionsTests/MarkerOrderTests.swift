@@ -3,6 +3,14 @@ import Testing
 import Transactions
 
 struct MarkerOrderTests {
+  @Test func aReplacedCoordinatorIsRejectedAmongManyProducers() {
+    var order = MarkerOrder()
+    func admits(_ producer: Int64, _ epoch: Int32) -> Bool { order.admits(coordinatorEpoch: epoch, of: ProducerID(producer)) }
+    #expect([admits(0, 4), admits(0, 4), admits(1, 2), admits(0, 3)] == [true, true, true, false])
+    for producer in Int64(2)...1_500 { #expect(admits(producer, 1)) }
+    #expect([admits(0, 3), admits(0, 5)] == [false, true])
+  }
+
   @Test func aMarkerThatWasOvertakenIsRejected() {
     var order = MarkerOrder()
     func admits(_ sender: UInt64, _ sequence: Int64, epoch: Int32 = 4, topic: UInt64 = 1) -> Bool {

@@ -72,7 +72,10 @@ extension Partition {
       for standing in standings() { self.handle(Machine.Input.standingChanged(standing), &state, &effects) }
     }
     if isNew {
-      state.transactions = PartitionTransactions.State()
+      let inherited: PartitionTransactions.State? = state.replica.predecessor?.transactions.flatMap {
+        $0.leaderEpoch == state.replica.leader.epoch ? $0.state : nil
+      }
+      state.transactions = inherited ?? PartitionTransactions.State()
       // Else it is read when somebody asks: there may be thousands of partitions.
       if state.log.knowsProducers { self.noteTransactions(&state, &effects) }
     }

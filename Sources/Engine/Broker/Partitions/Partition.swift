@@ -388,7 +388,14 @@ final class Partition: Sendable {
     return removal
   }
 
-  var ending: PartitionEnding? { self.state.withLock { $0.replica.ending } }
+  var ending: PartitionEnding? {
+    self.state.withLock { state in
+      var ending: PartitionEnding? = state.replica.ending
+      ending?.transactions = (state.replica.leader.epoch, state.transactions)
+      return ending
+    }
+  }
+
   var hasProposed: Bool { self.state.withLock { $0.replica.leader.hasProposed } }
 
   private func end(_ code: ErrorCode, _ state: inout State, _ effects: inout Effects) {

@@ -6,7 +6,8 @@ enum TransactionProof: Hashable, Sendable {
   /// The request names no transaction: the batch is let in only where the transaction is open already.
   case none
   /// There was nothing to ask when the request came: the transaction was open here, or another led.
-  case unasked
+  /// - adds: the batch is of transaction version 2.
+  case unasked(adds: Bool)
   /// Nobody asks (`transaction.partition.verification.enable`).
   case waived
   /// The coordinator knows that the partition is part of the transaction.

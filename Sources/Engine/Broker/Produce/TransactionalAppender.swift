@@ -47,7 +47,7 @@ final class TransactionalAppender: Sendable {
         // Where the answer was there at once this loop goes on, not the answer: a thousand may wait, each on the stack of the one before.
         if !meeting.isSecond() { return }
       } else {
-        self.appender.serveProduce(item.context, item.request)
+        self.appender.serveProduce(item.context, item.request, .init(adds: ProduceRequest.addsPartitions(item.context.version)))
       }
       next = self.transactionalProduces.next(connectionID)
     }
@@ -95,13 +95,13 @@ final class TransactionalAppender: Sendable {
     _ claim: ProducerClaim, _ beginnings: [TransactionBeginning], _ version: Int16,
     _ done: @escaping @Sendable (TransactionAdmission) -> Void
   ) {
-    var admission = TransactionAdmission()
+    let adds = ProduceRequest.addsPartitions(version)
+    var admission = TransactionAdmission(adds: adds)
     // A request is of one producer.
     if beginnings.contains(where: { $0.id != claim.producerID || $0.epoch != claim.epoch }) {
       for beginning in beginnings { admission[beginning.partition] = .failure(.init(code: .invalidProducerIdMapping)) }
       return done(admission)
     }
-    let adds = ProduceRequest.addsPartitions(version)
     if !adds, !self.node.dynamicConfig.settings.verifiesPartitions {
       for beginning in beginnings { admission[beginning.partition] = .success(.waived) }
       return done(admission)

@@ -46,10 +46,13 @@ final class TransactionalProduces: Sendable {
 /// What was found out of the partitions to which a transaction is new.
 struct TransactionAdmission: Sendable {
   private var verdicts: [TopicPartition: Result<TransactionProof, ErrorCode.Refusal>] = [:]
+  private let adds: Bool
   static let none = TransactionAdmission()
 
+  init(adds: Bool = false) { self.adds = adds }
+
   subscript(_ partition: TopicPartition) -> Result<TransactionProof, ErrorCode.Refusal> {
-    get { self.verdicts[partition] ?? .success(.unasked) }
+    get { self.verdicts[partition] ?? .success(.unasked(adds: self.adds)) }
     set { self.verdicts[partition] = newValue }
   }
 }

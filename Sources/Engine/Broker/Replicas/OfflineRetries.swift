@@ -11,6 +11,8 @@ struct PartitionEnding: Sendable {
   var proposalEnd: Instant?
   /// The replicas that it would add. A late copy of the proposal can add them until the partition epoch rises.
   var proposedReplicas: [NodeID] = []
+  /// What its leader knew of markers and verifications, which holds for the rest of that epoch.
+  var transactions: (leaderEpoch: LeaderEpoch, state: PartitionTransactions.State)?
 }
 
 /// When partitions that could not be opened are tried again.

@@ -67,7 +67,7 @@ final class TxnOffsetCommitApi: Sendable {
     let adds = version >= 5
     guard let id = self.cache.offsetsPartition(of: request.groupId), let partition = self.groups[id]?.partition,
       let verification = PartitionTransactions(partition).verification(of: claim.producerID, claim.epoch, adds: adds)
-    else { return accept(.unasked) }
+    else { return accept(.unasked(adds: adds)) }
     if !adds, !self.node.dynamicConfig.settings.verifiesPartitions { return accept(.waived) }
     self.verifier.verify(claim, [partition.topicPartition], adds: adds, coordinatorEpoch: verification.coordinatorEpoch) { error, missing in
       let code = error == .none && !missing.isEmpty ? ErrorCode.transactionAbortable : error

@@ -78,7 +78,8 @@ struct PartitionTransactions: Sendable {
     if case .verified(let verification) = proof, verification.adds, verification.leaderEpoch == state.replica.leader.epoch {
       state.transactions.added[producer] = epoch
     }
-    if try state.log.producerTable()[producer]?.hasOpenTransaction(in: epoch) == true {
+    let mayBeNext: Bool = proof == .unasked(adds: true) && state.transactions.added[producer] != epoch
+    if !mayBeNext, try state.log.producerTable()[producer]?.hasOpenTransaction(in: epoch) == true {
       if case .verified = proof { state.transactions.verifications.end(producer) }
       return nil
     }
@@ -119,6 +120,11 @@ struct PartitionTransactions: Sendable {
   static func admit(_ marker: TransactionMarker, to topicID: KafkaUUID, _ state: inout Partition.State) throws(StorageError) -> ErrorCode? {
     if let attempt = marker.attempt, !state.transactions.markers.admits(attempt, for: topicID, in: state.replica.leader.epoch) {
       return .notLeaderOrFollower
+    }
+    if marker.transactionVersion < 2 {
+      let isCurrent: Bool = state.transactions.markers.admits(coordinatorEpoch: marker.coordinatorEpoch, of: marker.producerID)
+      // Only another broker's marker can be late. An operator's or a mirror's names the epoch that the log has.
+      if !isCurrent, marker.attempt != nil { return .transactionCoordinatorFenced }
     }
     state.transactions.added[marker.producerID] = nil
     // From version 2 on, the marker's higher epoch keeps late batches out, and a pending verification is for the next transaction.

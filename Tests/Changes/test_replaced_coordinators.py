@@ -1,5 +1,6 @@
 """A coordinator whose metadata is late does not know that it was replaced. The producers begin with transaction version 1."""
 
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -63,7 +64,9 @@ def test_it_does_not_add_a_partition_to_a_later_transaction(cluster):
     assert requests.error(code) in {"NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE"}
 
 
-def test_it_does_not_verify_a_late_batch_of_an_aborted_transaction(cluster):
+@pytest.mark.parametrize("expiry_ms", [3_600_000, 500])
+def test_it_does_not_verify_a_late_batch_of_an_aborted_transaction(brokers, expiry_ms):
+    cluster = brokers(3, {"producer.id.expiration.check.interval.ms": 100, "producer.id.expiration.ms": expiry_ms})
     transaction = Transaction(cluster)
     old = transaction.coordinator()
     cluster.create_topic([old], records=[])
@@ -71,8 +74,11 @@ def test_it_does_not_verify_a_late_batch_of_an_aborted_transaction(cluster):
     replace_unnoticed(cluster, old)
     transaction.end(commit=False)
     cluster.wait_for(lambda: any(batch.is_control_batch for batch, _ in requests.stored_records(cluster.nodes[old])), "the marker")
+    time.sleep(1.5)
 
-    assert requests.produce(cluster.nodes[old], ["aborted:2"], transaction=transaction) is not None
+    transaction.sequence = 0
+    assert requests.produce(cluster.nodes[old], ["aborted:1"], transaction=transaction) is not None
+    transaction.sequence = 1
     cluster.deliver_metadata()
     transaction.write(["next:3"])
     transaction.end(commit=True)

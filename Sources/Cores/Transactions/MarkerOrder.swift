@@ -40,9 +40,14 @@ public struct MarkerOrder: Sendable {
     return true
   }
 
+  /// Of the producer's last marker, or -1.
+  public func coordinatorEpoch(of producer: ProducerID) -> Int32 {
+    self.coordinators.new[producer] ?? self.coordinators.old[producer] ?? -1
+  }
+
   /// Rejects the marker of a replaced coordinator. The log does that too, but only until the producer's state expires.
   public mutating func admits(coordinatorEpoch epoch: Int32, of producer: ProducerID) -> Bool {
-    guard epoch >= self.coordinators.new[producer] ?? self.coordinators.old[producer] ?? epoch else { return false }
+    guard epoch >= self.coordinatorEpoch(of: producer) else { return false }
     if self.coordinators.new.count == Self.producerCountMax { self.coordinators = ([:], self.coordinators.new) }
     self.coordinators.new[producer] = epoch
     return true

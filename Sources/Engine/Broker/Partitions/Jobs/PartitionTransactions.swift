@@ -61,8 +61,8 @@ struct PartitionTransactions: Sendable {
       guard state.replica.isActiveLeader, let producers = try? state.log.producerTable() else { return nil }
       if producers[producer]?.hasOpenTransaction(in: epoch) == true, !adds || state.transactions.added[producer] == epoch { return nil }
       let number = state.transactions.verifications.begin(producer, now: self.partition.environment.now())
-      return TransactionVerification(
-        leaderEpoch: state.replica.leader.epoch, number: number, coordinatorEpoch: producers[producer]?.coordinatorEpoch ?? -1, adds: adds)
+      let coordinator: Int32 = max(producers[producer]?.coordinatorEpoch ?? -1, state.transactions.markers.coordinatorEpoch(of: producer))
+      return TransactionVerification(leaderEpoch: state.replica.leader.epoch, number: number, coordinatorEpoch: coordinator, adds: adds)
     }
   }
 
@@ -121,11 +121,9 @@ struct PartitionTransactions: Sendable {
     if let attempt = marker.attempt, !state.transactions.markers.admits(attempt, for: topicID, in: state.replica.leader.epoch) {
       return .notLeaderOrFollower
     }
-    if marker.transactionVersion < 2 {
-      let isCurrent: Bool = state.transactions.markers.admits(coordinatorEpoch: marker.coordinatorEpoch, of: marker.producerID)
-      // Only another broker's marker can be late. An operator's or a mirror's names the epoch that the log has.
-      if !isCurrent, marker.attempt != nil { return .transactionCoordinatorFenced }
-    }
+    let isCurrent: Bool = state.transactions.markers.admits(coordinatorEpoch: marker.coordinatorEpoch, of: marker.producerID)
+    // Only another broker's marker can be late. An operator's or a mirror's names the epoch that the log has.
+    if !isCurrent, marker.attempt != nil { return .transactionCoordinatorFenced }
     state.transactions.added[marker.producerID] = nil
     // From version 2 on, the marker's higher epoch keeps late batches out, and a pending verification is for the next transaction.
     if marker.transactionVersion < 2 { state.transactions.verifications.end(marker.producerID) }

@@ -120,7 +120,7 @@ extension PartitionLog {
     try store.checkpoints.lower(
       topicPartition, recoveryPoint: log.logEndOffset, logStartOffset: log.logStartOffset,
       keepsGapsEnd: config.compaction != nil || log.compactionMarks != nil)
-    if notedBase != log.segments.baseOffset, notedBase != nil || log.segments.count > 1 { log.segments.noteFirst() }
+    if notedBase != log.segments.baseOffset, files.hasFirstSegmentFile || log.segments.count > 1 { log.segments.noteFirst() }
     log.segments.finishOpening()
     log.durability.finishOpening(start: log.localLogStartOffset, end: log.logEndOffset)
     if let topicID { try log.completeMetadata(topicID) }

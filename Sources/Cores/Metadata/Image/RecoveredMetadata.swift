@@ -8,8 +8,11 @@ public enum RecoveredMetadata {
   public static let producerIDGap: Int64 = 1_000_000_000
 
   /// The records of a snapshot. Every broker is fenced, and no partition has a leader. Nil if epochs or producer IDs are used up.
-  public static func records(of image: MetadataImage) -> [MetadataChange]? {
-    let (nextProducerID, overflows) = image.nextProducerID.rawValue.addingReportingOverflow(Self.producerIDGap)
+  ///
+  /// - Parameter gaps: one for this recovery, and one for each that has followed the image.
+  public static func records(of image: MetadataImage, gaps: Int32 = 1) -> [MetadataChange]? {
+    guard gaps < Int32.max / Self.epochGap - 1 else { return nil }
+    let (nextProducerID, overflows) = image.nextProducerID.rawValue.addingReportingOverflow(Int64(gaps) * Self.producerIDGap)
     if overflows { return nil }
     let keepsEligible: Bool = Self.electsAutomatically(image)
     var records: [MetadataChange] = []
@@ -19,7 +22,7 @@ public enum RecoveredMetadata {
         (broker.isFenced, broker.isInControlledShutdown) = (true, false)
         records.append(.registerBroker(broker))
       case .partition(let id, let partition):
-        guard let recovered = Self.recovered(partition, keepsEligible: keepsEligible) else { return nil }
+        guard let recovered = Self.recovered(partition, gap: gaps * Self.epochGap, keepsEligible: keepsEligible) else { return nil }
         records.append(.partition(id, recovered))
       default: records.append(record)
       }
@@ -33,13 +36,13 @@ public enum RecoveredMetadata {
   }
 
   /// The ISR may have changed since, so any replica may be the only one with the latest records. See `PartitionImage.awaitedReplicas`.
-  private static func recovered(_ old: PartitionImage, keepsEligible: Bool) -> PartitionImage? {
-    guard max(old.leaderEpoch.rawValue, old.partitionEpoch.rawValue) < Int32.max - 2 * Self.epochGap else { return nil }
+  private static func recovered(_ old: PartitionImage, gap: Int32, keepsEligible: Bool) -> PartitionImage? {
+    guard max(old.leaderEpoch.rawValue, old.partitionEpoch.rawValue) < Int32.max - gap - Self.epochGap else { return nil }
     var partition: PartitionImage = old
     let isSole: Bool = old.assignedReplicas.count == 1
     (partition.leader, partition.reason) = (.none, .brokerFenced)
-    partition.leaderEpoch = LeaderEpoch(old.leaderEpoch.rawValue + Self.epochGap)
-    partition.partitionEpoch = PartitionEpoch(old.partitionEpoch.rawValue + Self.epochGap)
+    partition.leaderEpoch = LeaderEpoch(old.leaderEpoch.rawValue + gap)
+    partition.partitionEpoch = PartitionEpoch(old.partitionEpoch.rawValue + gap)
     partition.inSyncReplicas = isSole && !keepsEligible ? old.assignedReplicas : []
     partition.eligibleLeaderReplicas = keepsEligible ? old.assignedReplicas : []
     partition.lastKnownEligibleLeaderReplicas = partition.eligibleLeaderReplicas

@@ -112,6 +112,11 @@ final class PartitionFactory: Sendable {
       throw error
     }
     if report.isWorthTelling { self.node.events.record(.logRecovered(report)) }
+    // Under an earlier epoch, those records would pass for corrupt, or be truncated.
+    if let last = log.leaderEpochs.entries.last(where: { $0.startOffset < log.logEndOffset }), last.epoch > image.leaderEpoch {
+      let cause: String = "it has records of leader epoch \(last.epoch), but the metadata has only reached \(image.leaderEpoch)"
+      throw .offline(path: log.directory, reason: "\(cause). Put the newer metadata back, or run `apus quorum recover`")
+    }
     let highWatermark = directory.store.checkpointedHighWatermark(of: partition)
     return self.partition(of: log, in: directory, topicID, image, settings, highWatermark: highWatermark)
   }

@@ -27,7 +27,8 @@ public struct QuorumRecovery: Sendable {
   public init(from source: MetadataCopy, copies: [MetadataCopy], config: BrokerConfig) throws(MetadataLogError) {
     let term: Term = copies.reduce(source.end.term) { max($0, $1.end.term, $1.latestTerm) }
     let index: LogIndex = copies.reduce(source.end.index) { max($0, $1.end.index) }
-    guard let start = RecoveryGap.start(after: term, index), let records = RecoveredMetadata.records(of: source.image) else {
+    let gaps: Int32 = Int32(clamping: RecoveryGap.generation(of: index) - RecoveryGap.generation(of: source.end.index) + 1)
+    guard let start = RecoveryGap.start(after: term, index), let records = RecoveredMetadata.records(of: source.image, gaps: gaps) else {
       throw MetadataLogError("the epochs or producer IDs in \(source.path) are too large for another recovery")
     }
     (self.source, self.config, self.start, self.records) = (source, config, start, records)

@@ -193,6 +193,53 @@ def test_compaction_does_not_hide_a_lost_segment(brokers):
     cluster.expect_records(["first:1", "kept:" + "y" * 200, "last:1"])
 
 
+def with_compacted_segments(brokers, replicas):
+    """Returns the cluster and its records, which are too large to share a segment."""
+    cluster = brokers(len(replicas) + 1)
+    configs = {**SMALL_SEGMENTS, "cleanup.policy": "compact", "min.insync.replicas": len(replicas)}
+    cluster.create_topic(replicas, configs, records=["key:replaced"])
+    records = [f"{key}:" + "y" * 3_000 for key in ("key", "kept", "third", "last")]
+    for record in records:
+        cluster.write([record])
+    cluster.close_segment()
+    cluster.wait_for(lambda: b"replaced" not in cluster.log_bytes(1), "compaction")
+    return cluster, records
+
+
+@pytest.mark.parametrize("is_electable", [False, True])
+def test_a_replica_without_a_compacted_segment_copies_the_log_again(brokers, is_electable):
+    cluster, records = with_compacted_segments(brokers, [1, 2])
+    cluster.stop(*([2, 1] if is_electable else [1]))
+    lose(next(segment for segment in cluster.segments(1) if b"kept" in segment.read_bytes()))
+    cluster.restart(1)
+    if is_electable:
+        cluster.restart(2)
+    cluster.wait_for_isr(1, 2)
+    cluster.stop(2)
+    cluster.expect_records(records)
+
+
+def test_an_only_replica_reports_a_lost_compacted_segment(brokers):
+    cluster, records = with_compacted_segments(brokers, [1])
+    cluster.stop(1)
+    lose(next(segment for segment in cluster.segments(1) if b"kept" in segment.read_bytes()))
+    cluster.restart(1)
+    cluster.expect_records([record for record in records if not record.startswith("kept")])
+    assert any("are missing, and their records are lost" in line for line in cluster.nodes[1].log)
+
+
+def test_segments_that_compaction_has_merged_are_not_missed(brokers):
+    cluster, records = with_compacted_segments(brokers, [1, 2])
+    cluster.alter("segment.bytes", 1_000_000)
+    cluster.write(["more:" + "z" * 600_000])
+    cluster.write(["most:" + "z" * 600_000])
+    cluster.wait_for(lambda: len(cluster.segments(1)) <= 3, "the merge")
+    cluster.kill(1)
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    assert not list(cluster.nodes[1].data.glob("*-stray"))
+
+
 def test_a_read_finds_a_gap_before_an_empty_segment(brokers):
     cluster = with_segments(brokers, [1, 2])
     cluster.restart(1)

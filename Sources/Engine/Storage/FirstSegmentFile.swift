@@ -40,17 +40,16 @@ struct FirstSegmentFile: Sendable {
   }
 
   /// The directory must be synced before a segment is deleted. Returns whether there was a file.
-  @discardableResult func remove() throws(DiskError) -> Bool {
-    guard try self.disk.kind(of: self.path) != nil else { return false }
-    try self.disk.removeFile(self.path)
-    return true
-  }
+  @discardableResult func remove() throws(DiskError) -> Bool { try SmallFile.remove(self.path, on: self.disk) }
 }
 
 extension LogDirectory {
-  /// Lets the log open without the first segments that it may have lost. Blocks.
+  /// Lets the log open without the segments that it may have lost. Blocks.
   public func forgetFirstSegment(of partition: TopicPartition) throws(StorageError) {
     let file: FirstSegmentFile = FirstSegmentFile(of: partition, in: self)
-    try onDisk { () throws(DiskError) in if try file.remove() { try self.disk.syncDirectory(file.directory) } }
+    try onDisk { () throws(DiskError) in
+      let removed: [Bool] = [try CompactedSegmentsFile(of: partition, in: self).remove(), try file.remove()]
+      if removed.contains(true) { try self.disk.syncDirectory(file.directory) }
+    }
   }
 }

@@ -23,7 +23,7 @@ extension PartitionLog {
   /// - Parameter topicID: of the topic it belongs to, written where the log's making did not come to it, or was never made durable.
   /// - Parameter forcesRecovery: checks the log even if its directory was closed cleanly.
   /// - Parameter mustBeComplete: throws `incomplete` if synced records are missing, and keeps the checkpoints that show it.
-  /// - Parameter mustHaveStart: throws `startMissing` if its first segments are gone.
+  /// - Parameter mustHaveStart: throws `startMissing` if its first segments, or compacted ones, are gone.
   public static func open(
     in store: LogDirectory, topicPartition: TopicPartition, topicID: KafkaUUID? = nil, config: LogConfig, now: Timestamp,
     forcesRecovery: Bool = false, mustBeComplete: Bool = false, mustHaveStart: Bool = false, report: inout RecoveryReport
@@ -52,11 +52,18 @@ extension PartitionLog {
     var log = PartitionLog(
       topicPartition: topicPartition, topicID: topicID, store: store, segments: segments, logStartOffset: checkpointedStart,
       leaderEpochs: epochs ?? LeaderEpochCache(), producers: ProducerTable(), snapshots: files.snapshots)
-    let notedBase: Offset? = files.hasFirstSegmentFile ? try FirstSegmentFile.read(of: topicPartition, in: store) : nil
+    let hasSegmentNotes: Bool = files.hasFirstSegmentFile || files.hasCompactedSegmentsFile
+    let notedBase: Offset? = hasSegmentNotes ? try FirstSegmentFile.read(of: topicPartition, in: store) : nil
     if mustHaveStart, !files.isBeingEmptied, let base = files.logs.first, let expected = notedBase.map({ max($0, checkpointedStart) }),
       expected < base
     {
       throw .startMissing(path: directory, offsets: expected..<base)
+    }
+    if files.hasCompactedSegmentsFile { try log.compactedFile.read() }
+    // An operator gives up all lost segments by deleting the first one's file.
+    if notedBase != nil, let offsets = log.compactedFile.missingOffsets(among: files.logs, from: checkpointedStart) {
+      if mustHaveStart { throw .startMissing(path: directory, offsets: offsets) }
+      report.notices.append(.segmentsMissing(path: directory, offsets: offsets))
     }
     if hasExternalSegment { log.durability.noteExternal() }
     if segments.all.last?.sealed != nil {
@@ -120,6 +127,8 @@ extension PartitionLog {
     try store.checkpoints.lower(
       topicPartition, recoveryPoint: log.logEndOffset, logStartOffset: log.logStartOffset,
       keepsGapsEnd: config.compaction != nil || log.compactionMarks != nil)
+    try log.compactedFile.remove(unlessAllAreIn: log.segments)
+    log.compactedFile.update(log.segments, syncedEnd: recoveryPoint)
     if notedBase != log.segments.baseOffset, files.hasFirstSegmentFile || log.segments.count > 1 { log.segments.noteFirst() }
     log.segments.finishOpening()
     log.durability.finishOpening(start: log.localLogStartOffset, end: log.logEndOffset)
@@ -156,6 +165,7 @@ struct DirectoryContents {
   var isBeingEmptied: Bool = false
   var hasDownloadMarker: Bool = false
   var hasFirstSegmentFile: Bool = false
+  var hasCompactedSegmentsFile: Bool = false
 
   /// Lists the directory, and removes what an interrupted deletion or replacement left.
   init(of directory: String, on disk: any DiskPort, report: inout RecoveryReport) throws(StorageError) {
@@ -182,6 +192,8 @@ struct DirectoryContents {
         self.isBeingEmptied = true
       } else if entry.name == LogFileName.firstSegment {
         self.hasFirstSegmentFile = true
+      } else if entry.name == LogFileName.compactedSegments {
+        self.hasCompactedSegmentsFile = true
       } else if entry.name == LogFileName.downloadMarker {
         self.hasDownloadMarker = true
       } else if !LogFileName.isBrokerFile(entry.name), entry.name != LogFileName.emptyingMarker + LogFileName.temporarySuffix {

@@ -24,6 +24,7 @@ extension PartitionLog {
       // checkpoint has written would vouch for a list of aborted transactions that is cut back below; the next writes it again.
       let pending = self.producers.snapshots.pending.map { $0.offset }
       try self.producers.snapshots.removeFiles { $0 > end || pending.contains($0) }
+      if self.segments.activeIndex > index { try self.compactedFile.removeDurably() }
       while self.segments.activeIndex > index { try self.segments.removeLast() }
       try self.segments.cutActive(to: position, offset: end, epochs: self.epochs.cache)
     } catch {
@@ -113,6 +114,7 @@ extension PartitionLog {
     try self.lowerCheckpoints(end: offset, recoveryPoint: .zero)
     let summary = self.isTiered || self.start.keepsSummary ? RemoteLogSummary(startingAt: offset) : nil
     do {
+      self.compactedFile.invalidate()
       try self.store.forgetFirstSegment(of: self.topicPartition)
       try self.producers.snapshots.removeFiles { _ in true }
       try self.segments.removeAll(restartingAt: offset)

@@ -70,6 +70,13 @@ public enum SmallFile {
     try self.write(bytes, to: file, at: 0)
   }
 
+  /// Returns whether there was a file.
+  static func remove(_ path: String, on disk: any DiskPort) throws(DiskError) -> Bool {
+    guard try disk.kind(of: path) != nil else { return false }
+    try disk.removeFile(path)
+    return true
+  }
+
   static func install(_ path: String, on disk: any DiskPort) throws(DiskError) {
     try disk.rename(path + LogFileName.temporarySuffix, to: path)
   }

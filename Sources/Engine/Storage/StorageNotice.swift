@@ -11,6 +11,8 @@ public enum StorageNotice: Hashable, Sendable, CustomStringConvertible {
   case snapshotDiscarded(path: String, reason: String)
   /// The log ends before a point that had been synced.
   case syncedDataMissing(path: String, recoveryPoint: Offset, logEndOffset: Offset)
+  /// The files of compacted segments are gone, and the log goes on without them.
+  case segmentsMissing(path: String, offsets: Range<Offset>)
   /// What had been synced is damaged there. It stays, and cannot be read.
   case syncedDataDamaged(path: String, position: Int64, offsets: Range<Offset>, defect: RecoveryScan.Defect)
   case strangeEntry(path: String, reason: String)
@@ -33,6 +35,8 @@ public enum StorageNotice: Hashable, Sendable, CustomStringConvertible {
     case .indexRebuilt(let path, let reason): "\(path): index rebuilt, \(reason)"
     case .fileRebuilt(let path, let reason): "\(path): rebuilt from the log, \(reason)"
     case .snapshotDiscarded(let path, let reason): "\(path): producer snapshot discarded, \(reason)"
+    case .segmentsMissing(let path, let offsets):
+      "\(path): the segments of offsets \(offsets.lowerBound) to \(offsets.upperBound + -1) are missing, and their records are lost"
     case .syncedDataMissing(let path, let point, let end):
       "\(path): the log ends at offset \(end), though it was synced to disk up to \(point): the device lost data or the files were changed"
     case .syncedDataDamaged(let path, let position, let offsets, let defect):

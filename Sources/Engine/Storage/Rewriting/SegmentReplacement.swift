@@ -43,6 +43,7 @@ public struct SegmentReplacement: Sendable {
     do throws(DiskError) {
       try self.store.writeAhead.revoke(self.topicPartition)
       try self.gate.pass(self.generation) { () throws(DiskError) in
+        if self.replaced.count > 1, try CompactedSegmentsFile(of: self.topicPartition, in: self.store).remove() { try self.syncNames() }
         if self.usesSwapFiles {
           try self.swapFiles.commit(self.segment.baseOffset)
         } else {
@@ -123,6 +124,7 @@ extension PartitionLog {
   /// new segment was written; it is to be abandoned then.
   public mutating func beginReplacement(_ replacement: SegmentReplacement) -> Bool {
     guard case .online = self.state, self.place(of: replacement) != nil else { return false }
+    if replacement.replaced.count > 1 { self.compactedFile.invalidate() }
     return self.replacement.begin(markerPath: replacement.markerPath)
   }
 
@@ -167,7 +169,10 @@ extension PartitionLog {
   }
 
   /// The marker is gone, or is to be found by the next start.
-  public mutating func endReplacement() { self.replacement.end() }
+  public mutating func endReplacement() {
+    self.replacement.end()
+    if self.state == .online { self.compactedFile.update(self.segments, syncedEnd: self.recoveryPoint) }
+  }
 
   private func place(of replacement: SegmentReplacement) -> Range<Int>? {
     guard replacement.generation == self.gate.generation else { return nil }

@@ -147,7 +147,12 @@ struct NodeEvents: BrokerEvents {
   private func complaint(about event: BrokerEvent) -> (property: Violation.Property, text: String)? {
     switch event {
     case .logRecovered(let report):
-      for notice in report.notices { if case .syncedDataMissing = notice { return (.durability, "\(notice)") } }
+      for notice in report.notices {
+        switch notice {
+        case .syncedDataMissing, .segmentsMissing: return (.durability, "\(notice)")
+        default: break
+        }
+      }
       return nil
     case .storageNotice(let notice):
       if case .writeAheadDamaged = notice { return (.durability, "\(notice)") }

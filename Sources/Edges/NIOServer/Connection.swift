@@ -40,6 +40,7 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   private var isClosing = false
   private var slotBeingServed: UInt64?
   private var outgoing: [Answer] = []
+  private let watch: RegionWatch = RegionWatch()
   private let responses: ResponseBudget.Account
   private let memory: ConnectionMemory
   private var unmuteTimer: Scheduled<Void>?
@@ -355,7 +356,7 @@ public final class Connection: ChannelInboundHandler, @unchecked Sendable {
   private func writeReady() {
     guard let context = self.context, self.source.machine.hasReady else { return }
     self.source.machine.takeReady(&self.outgoing, now: self.loop.now)
-    if let tls = self.tls { tls.writer.write(self.outgoing) } else { FrameWriter(context: context).write(self.outgoing) }
+    if let tls = self.tls { tls.writer.write(self.outgoing) } else { FrameWriter(context: context, watch: self.watch).write(self.outgoing) }
     if self.context != nil, let byteCount = self.memory.noteWritten(self.outgoing) {
       self.markWrites(context).whenComplete { result in
         self.responses.add(-byteCount)

@@ -5,11 +5,11 @@ import NIOCore
 /// Writes answers into a channel: small ones joined into one buffer, pieces of files as file regions (`sendfile`).
 struct FrameWriter {
   let context: ChannelHandlerContext
+  let watch: RegionWatch
 
   /// Below this a copy is cheaper than a trip through the channel and an entry of `writev`.
   private static var joinByteCountMax: Int { 2048 }
   private static var joinedByteCountMax: Int { 64 << 10 }
-  private static var watchInterval: TimeAmount { .milliseconds(250) }
 
   func write(_ answers: [Answer]) {
     var joined: ByteBuffer?
@@ -57,13 +57,9 @@ struct FrameWriter {
     let handle = NIOFileHandle(_deprecatedTakingOwnershipOfDescriptor: descriptor)
     let region = FileRegion(fileHandle: handle, readerIndex: Int(position), endIndex: Int(position) + byteCount)
     let written = self.context.eventLoop.makePromise(of: Void.self)
-    // If a truncation has taken the region's end, NIO would try to send it forever.
-    let channel: any Channel = self.context.channel
-    let watch: RepeatedTask = channel.eventLoop.scheduleRepeatedTask(initialDelay: Self.watchInterval, delay: Self.watchInterval) { _ in
-      if let size = try? file.byteCount(), size < position + Int64(byteCount) { channel.close(promise: nil) }
-    }
-    written.futureResult.whenComplete { _ in
-      watch.cancel()
+    self.watch.add(file, end: position + Int64(byteCount), on: self.context.channel)
+    written.futureResult.whenComplete { [watch = self.watch] _ in
+      watch.removeFirst()
       _ = try? handle.takeDescriptorOwnership()
       withExtendedLifetime(file) {}
     }

@@ -302,7 +302,7 @@ def test_a_resync_must_know_whether_the_table_has_a_backup(back):
 def test_a_table_is_saved_even_if_its_leader_has_not_compacted(site, tail):
     mirror = Mirror(site("a", OPEN_UNLESS_RESERVED), site("b"))
     primary = mirror.source
-    create(primary, "t", COMPACTED)
+    create(primary, "t", COMPACTED, "min.compaction.lag.ms=3600000")
     primary.put("t", {"key": "kept"})
     producer = transactional(primary, "shop")
     producer.begin_transaction()

@@ -1,11 +1,13 @@
 """Segment files that one replica has lost stay on the others."""
 
+import time
+
 import pytest
 from kafka.protocol import admin
 
 from changing_cluster import HOUR_MS, OLD, SMALL_SEGMENTS
 from Harness.apus_process import apus
-from single_requests import TOPIC, call, produce
+from single_requests import TOPIC, Transaction, call, produce, stored_records
 
 
 def with_segments(brokers, replicas, end="stop"):
@@ -21,6 +23,18 @@ def with_segments(brokers, replicas, end="stop"):
 def lose(segment):
     for file in segment.parent.glob(f"{segment.stem}.*"):
         file.unlink()
+
+
+def lose_kept(cluster, is_listed=True):
+    segment = next(segment for segment in cluster.segments(1) if b"kept" in segment.read_bytes())
+    lose(segment)
+    if not is_listed:
+        segment.with_name("apus-segments").unlink()
+
+
+def large(key):
+    """Two such records do not share a segment."""
+    return f"{key}:" + "y" * 3_000
 
 
 @pytest.mark.parametrize("is_electable", [False, True])
@@ -184,7 +198,7 @@ def test_compaction_does_not_hide_a_lost_segment(brokers):
         cluster.write(records)
         cluster.close_segment()
     cluster.stop(1)
-    lose(next(segment for segment in cluster.segments(1) if b"kept" in segment.read_bytes()))
+    lose_kept(cluster, is_listed=False)
     cluster.restart(1)
     cluster.wait_for_isr(1, 2)
     cluster.alter("min.compaction.lag.ms", 0)
@@ -194,11 +208,10 @@ def test_compaction_does_not_hide_a_lost_segment(brokers):
 
 
 def with_compacted_segments(brokers, replicas):
-    """Returns the cluster and its records, which are too large to share a segment."""
     cluster = brokers(len(replicas) + 1)
     configs = {**SMALL_SEGMENTS, "cleanup.policy": "compact", "min.insync.replicas": len(replicas)}
     cluster.create_topic(replicas, configs, records=["key:replaced"])
-    records = [f"{key}:" + "y" * 3_000 for key in ("key", "kept", "third", "last")]
+    records = [large(key) for key in ("key", "kept", "third", "last")]
     for record in records:
         cluster.write([record])
     cluster.close_segment()
@@ -210,7 +223,7 @@ def with_compacted_segments(brokers, replicas):
 def test_a_replica_without_a_compacted_segment_copies_the_log_again(brokers, is_electable):
     cluster, records = with_compacted_segments(brokers, [1, 2])
     cluster.stop(*([2, 1] if is_electable else [1]))
-    lose(next(segment for segment in cluster.segments(1) if b"kept" in segment.read_bytes()))
+    lose_kept(cluster)
     cluster.restart(1)
     if is_electable:
         cluster.restart(2)
@@ -222,7 +235,7 @@ def test_a_replica_without_a_compacted_segment_copies_the_log_again(brokers, is_
 def test_an_only_replica_reports_a_lost_compacted_segment(brokers):
     cluster, records = with_compacted_segments(brokers, [1])
     cluster.stop(1)
-    lose(next(segment for segment in cluster.segments(1) if b"kept" in segment.read_bytes()))
+    lose_kept(cluster)
     cluster.restart(1)
     cluster.expect_records([record for record in records if not record.startswith("kept")])
     assert any("are missing, and their records are lost" in line for line in cluster.nodes[1].log)
@@ -240,6 +253,48 @@ def test_segments_that_compaction_has_merged_are_not_missed(brokers):
     assert not list(cluster.nodes[1].data.glob("*-stray"))
 
 
+def lead_again(cluster):
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.apus("cluster", "elect", "--preferred", "--all", check=False)
+    cluster.wait_for(lambda: cluster.leader_id() == 1, "broker 1 leads")
+
+
+def test_retention_does_not_take_a_lost_segment_for_the_end_of_an_expired_one(brokers):
+    cluster, records = brokers(3), [large(key) for key in ("kept", "third", "last")]
+    cluster.create_topic([1, 2], {"segment.bytes": 4_096}, records=[])
+    cluster.write([large("expiring")], timestamp=int(time.time() * 1_000) - 5 * HOUR_MS)
+    for record in records:
+        cluster.write([record])
+    cluster.stop(1)
+    lose_kept(cluster)
+    lead_again(cluster)
+    cluster.alter("retention.ms", HOUR_MS)
+    cluster.wait_for(lambda: b"expiring" not in cluster.log_bytes(2), "retention")
+    cluster.expect_records(records)
+
+
+@pytest.mark.parametrize("lost", ["segment", "unlisted segment", "index", "active index"])
+def test_aborted_records_stay_aborted(brokers, lost):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2], {"segment.bytes": 4_096}, records=[])
+    transaction, records = Transaction(cluster), [large(key) for key in ["kept"] + ["later"] * (0 if lost == "active index" else 2)]
+    transaction.write([large("aborted")])
+    cluster.write(records[:1])
+    transaction.end(commit=False)
+    cluster.wait_for(lambda: any(batch.is_control_batch for batch, _ in stored_records(cluster.nodes[1])), "the marker")
+    for record in records[1:]:
+        cluster.write([record])
+    cluster.stop(1)
+    if lost.endswith("index"):
+        (index,) = [file for file in cluster.nodes[1].data.glob(f"{TOPIC}-0/*.txnindex") if file.stat().st_size]
+        index.unlink()
+    else:
+        lose_kept(cluster, is_listed=lost == "segment")
+    lead_again(cluster)
+    cluster.expect_records(records, "--read-committed")
+
+
 def test_a_read_finds_a_gap_before_an_empty_segment(brokers):
     cluster = with_segments(brokers, [1, 2])
     cluster.restart(1)
@@ -248,6 +303,7 @@ def test_a_read_finds_a_gap_before_an_empty_segment(brokers):
     last = cluster.segments(1)[-1]
     lose(last)
     lose(cluster.segments(1)[-1])
+    last.with_name("apus-segments").unlink()
     last.with_name(f"{int(last.stem) + 1:020}.log").touch()
     cluster.restart(1)
     cluster.restart(2)

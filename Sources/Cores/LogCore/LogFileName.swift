@@ -24,8 +24,8 @@ public enum LogFileName {
   public static let movedMarker: String = "apus-moved"
   /// Holds the base offset of the first segment.
   public static let firstSegment: String = "apus-first-segment"
-  /// Holds the base offsets of the other segments that compaction may have changed.
-  public static let compactedSegments: String = "apus-compacted-segments"
+  /// Names the other segments, and the transaction indexes.
+  public static let segmentList: String = "apus-segments"
   /// A download of the backup is replacing the log.
   public static let downloadMarker: String = "apus-downloading"
   /// In a stray or a deleted log: a later log has had its name, so the checkpoints of that name are not this one's.

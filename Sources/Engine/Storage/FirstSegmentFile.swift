@@ -48,7 +48,7 @@ extension LogDirectory {
   public func forgetFirstSegment(of partition: TopicPartition) throws(StorageError) {
     let file: FirstSegmentFile = FirstSegmentFile(of: partition, in: self)
     try onDisk { () throws(DiskError) in
-      let removed: [Bool] = [try CompactedSegmentsFile(of: partition, in: self).remove(), try file.remove()]
+      let removed: [Bool] = [try SegmentListFile(of: partition, in: self).remove(), try file.remove()]
       if removed.contains(true) { try self.disk.syncDirectory(file.directory) }
     }
   }

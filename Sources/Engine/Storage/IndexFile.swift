@@ -59,6 +59,8 @@ struct IndexFile<Entry: IndexEntry>: Sendable {
 
   /// The count without asking the file: only what is known.
   var knownCount: Int { self.memoryStart + self.memory.count }
+  /// As far as is known without asking the file.
+  var hasWrittenEntries: Bool { self.writtenCount ?? 0 > 0 }
 
   mutating func last() throws(StorageError) -> Entry? {
     let count = try self.count()

@@ -110,6 +110,7 @@ extension PartitionLog {
     if self.durability.completeCheckpoint(upTo: ticket.recoveryPoint, logEndOffset: self.logEndOffset) {
       self.store.checkpoints.setRecoveryPoint(self.recoveryPoint, of: self.topicPartition)
     }
+    self.listSegments(syncedEnd: self.recoveryPoint)
   }
 
   // MARK: Closing
@@ -126,6 +127,7 @@ extension PartitionLog {
       self.takeOffline("it could not be closed: \(error)")
       throw error
     }
+    self.listSegments(syncedEnd: self.logEndOffset)
     self.markClosed()
   }
 

@@ -23,7 +23,7 @@ extension PartitionLog {
   /// - Parameter topicID: of the topic it belongs to, written where the log's making did not come to it, or was never made durable.
   /// - Parameter forcesRecovery: checks the log even if its directory was closed cleanly.
   /// - Parameter mustBeComplete: throws `incomplete` if synced records are missing, and keeps the checkpoints that show it.
-  /// - Parameter mustHaveStart: throws `startMissing` if its first segments, or compacted ones, are gone.
+  /// - Parameter mustHaveStart: throws `startMissing` if segments before its last one are gone.
   public static func open(
     in store: LogDirectory, topicPartition: TopicPartition, topicID: KafkaUUID? = nil, config: LogConfig, now: Timestamp,
     forcesRecovery: Bool = false, mustBeComplete: Bool = false, mustHaveStart: Bool = false, report: inout RecoveryReport
@@ -52,16 +52,18 @@ extension PartitionLog {
     var log = PartitionLog(
       topicPartition: topicPartition, topicID: topicID, store: store, segments: segments, logStartOffset: checkpointedStart,
       leaderEpochs: epochs ?? LeaderEpochCache(), producers: ProducerTable(), snapshots: files.snapshots)
-    let hasSegmentNotes: Bool = files.hasFirstSegmentFile || files.hasCompactedSegmentsFile
+    let hasSegmentNotes: Bool = files.hasFirstSegmentFile || files.hasSegmentList
     let notedBase: Offset? = hasSegmentNotes ? try FirstSegmentFile.read(of: topicPartition, in: store) : nil
     if mustHaveStart, !files.isBeingEmptied, let base = files.logs.first, let expected = notedBase.map({ max($0, checkpointedStart) }),
       expected < base
     {
       throw .startMissing(path: directory, offsets: expected..<base)
     }
-    if files.hasCompactedSegmentsFile { try log.compactedFile.read() }
+    try log.segmentList.read(files)
     // An operator gives up all lost segments by deleting the first one's file.
-    if notedBase != nil, let offsets = log.compactedFile.missingOffsets(among: files.logs, from: checkpointedStart) {
+    if files.hasFirstSegmentFile,
+      let offsets = log.segmentList.missingOffsets(among: files.logs, from: checkpointedStart, syncedEnd: recoveryPoint)
+    {
       if mustHaveStart { throw .startMissing(path: directory, offsets: offsets) }
       report.notices.append(.segmentsMissing(path: directory, offsets: offsets))
     }
@@ -113,6 +115,7 @@ extension PartitionLog {
       // The records up to there were deleted, and some of them lost besides: their offsets are not given again.
       try log.truncateFully(to: log.logStartOffset, now: now)
     }
+    for base in log.segmentList.missingIndexes { try log.rebuildTransactionIndex(ofSegment: base, reason: "the file is missing") }
     try log.producers.open(&log.segments, wasClean: wasClean)
     log.epochs.truncate(toEnd: log.logEndOffset)
     if log.logStartOffset == log.logEndOffset, log.logEndOffset > .zero, !files.isBeingEmptied, let first = epochs?.entries.first,
@@ -127,14 +130,15 @@ extension PartitionLog {
     try store.checkpoints.lower(
       topicPartition, recoveryPoint: log.logEndOffset, logStartOffset: log.logStartOffset,
       keepsGapsEnd: config.compaction != nil || log.compactionMarks != nil)
-    try log.compactedFile.remove(unlessAllAreIn: log.segments)
-    log.compactedFile.update(log.segments, syncedEnd: recoveryPoint)
+    try log.segmentList.remove(unlessAllAreIn: log.segments)
+    log.listSegments(syncedEnd: recoveryPoint)
     if notedBase != log.segments.baseOffset, files.hasFirstSegmentFile || log.segments.count > 1 { log.segments.noteFirst() }
     log.segments.finishOpening()
     log.durability.finishOpening(start: log.localLogStartOffset, end: log.logEndOffset)
     if let topicID { try log.completeMetadata(topicID) }
     try log.settle(placement)
     store.checkpoints.lowerHighWatermark(of: topicPartition, to: log.logEndOffset)
+    _ = log.takeLowestStart()
     report.notices += log.takeNotices()
     report.logEndOffset = log.logEndOffset
     store.endOpening(topicPartition)
@@ -161,11 +165,13 @@ struct DirectoryContents {
   var sealed: Set<Offset> = []
   /// Offsets of the producer snapshots, ascending.
   var snapshots: [Offset] = []
+  /// Base offsets of the segments that have a transaction index.
+  var transactionIndexes: Set<Offset> = []
   var hasRemoteSummary: Bool = false
   var isBeingEmptied: Bool = false
   var hasDownloadMarker: Bool = false
   var hasFirstSegmentFile: Bool = false
-  var hasCompactedSegmentsFile: Bool = false
+  var hasSegmentList: Bool = false
 
   /// Lists the directory, and removes what an interrupted deletion or replacement left.
   init(of directory: String, on disk: any DiskPort, report: inout RecoveryReport) throws(StorageError) {
@@ -184,7 +190,8 @@ struct DirectoryContents {
         case .log: self.logs.append(offset)
         case .sealedLog: self.sealed.insert(offset)
         case .producerSnapshot: self.snapshots.append(offset)
-        case .offsetIndex, .timeIndex, .transactionIndex: break
+        case .transactionIndex: self.transactionIndexes.insert(offset)
+        case .offsetIndex, .timeIndex: break
         }
       } else if entry.name == RemoteLogSummary.fileName {
         self.hasRemoteSummary = true
@@ -192,8 +199,8 @@ struct DirectoryContents {
         self.isBeingEmptied = true
       } else if entry.name == LogFileName.firstSegment {
         self.hasFirstSegmentFile = true
-      } else if entry.name == LogFileName.compactedSegments {
-        self.hasCompactedSegmentsFile = true
+      } else if entry.name == LogFileName.segmentList {
+        self.hasSegmentList = true
       } else if entry.name == LogFileName.downloadMarker {
         self.hasDownloadMarker = true
       } else if !LogFileName.isBrokerFile(entry.name), entry.name != LogFileName.emptyingMarker + LogFileName.temporarySuffix {

@@ -24,7 +24,7 @@ extension PartitionLog {
       // checkpoint has written would vouch for a list of aborted transactions that is cut back below; the next writes it again.
       let pending = self.producers.snapshots.pending.map { $0.offset }
       try self.producers.snapshots.removeFiles { $0 > end || pending.contains($0) }
-      if self.segments.activeIndex > index { try self.compactedFile.removeDurably() }
+      if self.segments.activeIndex > index { try self.segmentList.removeDurably() }
       while self.segments.activeIndex > index { try self.segments.removeLast() }
       try self.segments.cutActive(to: position, offset: end, epochs: self.epochs.cache)
     } catch {
@@ -32,6 +32,7 @@ extension PartitionLog {
       throw error
     }
     try self.finishTruncation()
+    self.listSegments(syncedEnd: self.recoveryPoint)
   }
 
   /// A cut within a sealed segment rewrites the part that stays. If that is corrupt, returns the error and the segment's base offset,
@@ -114,7 +115,7 @@ extension PartitionLog {
     try self.lowerCheckpoints(end: offset, recoveryPoint: .zero)
     let summary = self.isTiered || self.start.keepsSummary ? RemoteLogSummary(startingAt: offset) : nil
     do {
-      self.compactedFile.invalidate()
+      self.segmentList.invalidate()
       try self.store.forgetFirstSegment(of: self.topicPartition)
       try self.producers.snapshots.removeFiles { _ in true }
       try self.segments.removeAll(restartingAt: offset)
@@ -150,7 +151,11 @@ extension PartitionLog {
     try self.finishTruncation()
   }
 
-  private func lowerCheckpoints(end: Offset, recoveryPoint: Offset) throws(StorageError) {
+  /// The lowest log start offset since the last call. The checkpoint may have that one, although the log has moved on.
+  public mutating func takeLowestStart() -> Offset { min(exchange(&self.lowestCut, with: Offset(.max)), self.logStartOffset) }
+
+  private mutating func lowerCheckpoints(end: Offset, recoveryPoint: Offset) throws(StorageError) {
+    self.lowestCut = min(self.lowestCut, end)
     let wasCommitted: Bool = self.store.checkpoints.lowerHighWatermark(of: self.topicPartition, to: end)
     try self.store.checkpoints.lower(self.topicPartition, recoveryPoint: recoveryPoint, logStartOffset: min(self.logStartOffset, end))
     if wasCommitted { try self.store.checkpoints.write() }

@@ -46,7 +46,9 @@ public struct PartitionLog: Sendable {
   /// Records that this log had may now be only in its backup. It must not lead before it has downloaded them.
   public internal(set) var isDownloading: Bool = false
   var replacement: PendingReplacement = PendingReplacement()
-  var compactedFile: CompactedSegmentsFile
+  var segmentList: SegmentListFile
+  /// The lowest offset at which a truncation has ended the log since `takeLowestStart`.
+  var lowestCut: Offset = Offset(.max)
 
   /// May be changed at any time, from the next append on.
   public var config: LogConfig {
@@ -76,7 +78,7 @@ public struct PartitionLog: Sendable {
     self.store = store
     self.start = LogStartOffsets(logStartOffset)
     self.segments = segments
-    self.compactedFile = CompactedSegmentsFile(of: topicPartition, in: store)
+    self.segmentList = SegmentListFile(of: topicPartition, in: store)
     self.producers = LogProducers(producers, snapshots: ProducerSnapshots(stored: snapshots, in: directory, of: store), store: store)
     self.epochs = LeaderEpochHistory(leaderEpochs)
     self.durability = LogDurability(endOffset: segments.endOffset, topicID: topicID)

@@ -24,7 +24,7 @@ public enum StorageError: Error, Hashable, Sendable, CustomStringConvertible {
   case notFound(path: String)
   /// The log ends before records that were synced to it: its files were removed, truncated or replaced by an old copy.
   case incomplete(path: String, logEndOffset: Offset, syncedOffset: Offset)
-  /// The files of the log's first segments, or of compacted ones, were lost, or removed by hand.
+  /// The files of the log's first segments, or of later ones, were lost, or removed by hand.
   case startMissing(path: String, offsets: Range<Offset>)
   /// Another process has the log directory.
   case directoryInUse(path: String)

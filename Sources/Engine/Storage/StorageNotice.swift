@@ -11,7 +11,7 @@ public enum StorageNotice: Hashable, Sendable, CustomStringConvertible {
   case snapshotDiscarded(path: String, reason: String)
   /// The log ends before a point that had been synced.
   case syncedDataMissing(path: String, recoveryPoint: Offset, logEndOffset: Offset)
-  /// The files of compacted segments are gone, and the log goes on without them.
+  /// The files of some segments are gone, and the log goes on without them.
   case segmentsMissing(path: String, offsets: Range<Offset>)
   /// What had been synced is damaged there. It stays, and cannot be read.
   case syncedDataDamaged(path: String, position: Int64, offsets: Range<Offset>, defect: RecoveryScan.Defect)

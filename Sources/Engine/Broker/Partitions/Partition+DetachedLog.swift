@@ -51,6 +51,8 @@ extension Partition {
         if case .offline(let reason) = state.log.state { log.takeOffline(reason) }
         state.log = log
         let postponed = state.attachment.attach()
+        let lowest: Offset = state.log.takeLowestStart()
+        if lowest < begun.log.logStartOffset { LogStartRecorder(self).noteLowered(to: lowest, &state, &effects) }
         finish(begun.plan, failure, &state, &effects)
         return postponed
       }

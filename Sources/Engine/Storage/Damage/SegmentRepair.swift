@@ -34,6 +34,7 @@ public final class SegmentRepair: Sendable {
     var received = ByteBuffer()
     /// Why the writer is of no more use: it counts batches that it has not written.
     var failure: StorageError?
+    var lacksTransactions: Bool = false
   }
   private let plan: RewritePlan
   private let index: Int
@@ -68,7 +69,10 @@ public final class SegmentRepair: Sendable {
       case .batch(let batch, _): try state.writer.append(batch.bytes, batch.header)
       case .damage(let damage):
         if !damage.offsets.isEmpty { (state.missing, state.nextOffset) = (damage, damage.offsets.lowerBound) }
-      case nil: return .replace(self.plan.replacement(try state.writer.finish(self.transactions), of: self.index, count: 1))
+      case nil:
+        var replacement: SegmentReplacement = self.plan.replacement(try state.writer.finish(self.transactions), of: self.index, count: 1)
+        replacement.lacksTransactions = state.lacksTransactions
+        return .replace(replacement)
       }
     }
     return .working
@@ -113,6 +117,12 @@ public final class SegmentRepair: Sendable {
         throw .invalidBatch(reason: "the other replica has compacted the batch at offset \(header.baseOffset)")
       }
       if isWhole { try state.writer.append(batch.bytes, header) } else { state.received.writeImmutableBuffer(batch.bytes) }
+      // The index went with a segment that was lost as a whole.
+      if missing.position >= self.plan.segments[self.index].byteCount, TransactionEnd(header, batch: batch.bytes)?.isCommitted == false,
+        !self.transactions.contains(where: { $0.lastOffset == header.lastOffset })
+      {
+        state.lacksTransactions = true
+      }
       state.nextOffset = header.nextOffset
     }
     if state.nextOffset < missing.offsets.upperBound, !isBeyond { return state.nextOffset }

@@ -42,8 +42,6 @@ extension PartitionLog {
   ) throws(StorageError) -> CompactionCandidate? {
     guard let config = config ?? self.config.compaction, self.segments.count > 1, !self.replacement.isUnderWay else { return nil }
     try self.requireOnline()
-    // Gaps also come with a copy, and a truncation removes the list.
-    self.compactedFile.update(self.segments, syncedEnd: self.recoveryPoint)
     let compactedEnd = self.store.checkpoints.compactedEnd(of: self.topicPartition)
     var limit = min(highWatermark, end)
     if let unstable = try self.firstUnstableOffset(highWatermark: highWatermark) { limit = min(limit, unstable) }

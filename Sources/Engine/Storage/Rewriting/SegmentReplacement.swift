@@ -25,6 +25,8 @@ public struct SegmentReplacement: Sendable {
   /// Kafka cannot start beside a marker. In its protocol, the new log under its swap name is the marker.
   let usesSwapFiles: Bool
   var removesTombstones: Bool = false
+  /// A repair has brought back abort markers that the transaction index lacks.
+  var lacksTransactions: Bool = false
 
   var swapFiles: SwapFiles { SwapFiles(directory: self.directory, disk: self.store.disk, gate: self.gate) }
 
@@ -43,7 +45,7 @@ public struct SegmentReplacement: Sendable {
     do throws(DiskError) {
       try self.store.writeAhead.revoke(self.topicPartition)
       try self.gate.pass(self.generation) { () throws(DiskError) in
-        if self.replaced.count > 1, try CompactedSegmentsFile(of: self.topicPartition, in: self.store).remove() { try self.syncNames() }
+        if self.replaced.count > 1, try SegmentListFile(of: self.topicPartition, in: self.store).remove() { try self.syncNames() }
         if self.usesSwapFiles {
           try self.swapFiles.commit(self.segment.baseOffset)
         } else {
@@ -124,7 +126,7 @@ extension PartitionLog {
   /// new segment was written; it is to be abandoned then.
   public mutating func beginReplacement(_ replacement: SegmentReplacement) -> Bool {
     guard case .online = self.state, self.place(of: replacement) != nil else { return false }
-    if replacement.replaced.count > 1 { self.compactedFile.invalidate() }
+    if replacement.replaced.count > 1 { self.segmentList.invalidate() }
     return self.replacement.begin(markerPath: replacement.markerPath)
   }
 
@@ -158,6 +160,7 @@ extension PartitionLog {
       throw .disk(error)
     }
     self.segments.replace(place, with: segment)
+    if replacement.lacksTransactions { try self.rebuildTransactionIndex(ofSegment: segment.baseOffset, reason: "it lacked a marker") }
     try self.producers.noteReplacement(from: segment.baseOffset, upTo: replacement.endOffset, in: &self.segments)
     return removal
   }
@@ -171,7 +174,7 @@ extension PartitionLog {
   /// The marker is gone, or is to be found by the next start.
   public mutating func endReplacement() {
     self.replacement.end()
-    if self.state == .online { self.compactedFile.update(self.segments, syncedEnd: self.recoveryPoint) }
+    self.listSegments(syncedEnd: self.recoveryPoint)
   }
 
   private func place(of replacement: SegmentReplacement) -> Range<Int>? {

@@ -248,7 +248,7 @@ struct FollowerLogWriter: Sendable {
         try log.endDownload()
       }
     } finish: { cut, failure, state, effects in
-      if failure == nil { LogStartRecorder(self.partition).noteCut(&state) }
+      if failure == nil { LogStartRecorder(self.partition).storeIfNeeded(&state) }
       if let failure {
         // A log that is still in service is as before: the leader says again what is to go.
         if state.log.state == .online, !state.log.hasFailedSync {

@@ -13,6 +13,8 @@ struct LogStartRecorder: Sendable {
     /// After a crash, the log starts here or later.
     fileprivate(set) var stored: Offset
     fileprivate var isQueued: Bool = false
+    /// How often the start has gone down. A write that began earlier may hold the lower one.
+    fileprivate var loweringCount: Int = 0
 
     init(stored: Offset) { self.stored = stored }
   }
@@ -29,15 +31,23 @@ struct LogStartRecorder: Sendable {
 
   /// Runs under the lock.
   func advance(to offset: Offset, _ state: inout Partition.State) throws(StorageError) {
-    state.logStart.stored = min(state.logStart.stored, state.log.logStartOffset)
     try state.log.advanceLogStart(to: offset)
     self.storeIfNeeded(&state)
   }
 
-  /// Runs under the lock, after a truncation or a restart of the log. Either can move its start both ways.
-  func noteCut(_ state: inout Partition.State) {
-    state.logStart.stored = min(state.logStart.stored, state.log.logStartOffset)
+  /// Runs under the lock, after a truncation or a restart has lowered the log's start, and with it the checkpoint. It may have risen since.
+  func noteLowered(to offset: Offset, _ state: inout Partition.State, _ effects: inout Partition.Effects) {
+    state.logStart.loweringCount += 1
+    self.note(stored: min(state.logStart.stored, offset), &state, &effects)
     self.storeIfNeeded(&state)
+  }
+
+  private func note(stored: Offset, _ state: inout Partition.State, _ effects: inout Partition.Effects) {
+    state.logStart.stored = stored
+    switch state.role {
+    case .leader: self.partition.handle(Partition.Machine.Input.logStartStored(stored), &state, &effects)
+    case .follower: self.partition.handle(Partition.Follower.Input.logStartStored(stored), &state, &effects)
+    }
   }
 
   /// Runs under the lock.
@@ -55,10 +65,10 @@ struct LogStartRecorder: Sendable {
   /// Blocks. The periodic checkpoint reports a write that fails.
   private static func write(_ directory: ServedDirectory) {
     let partitions: [Partition] = directory.logStarts.partitions.withLock { exchange(&$0, with: []) }
-    let starts: [Offset] = partitions.map { partition in
+    let starts: [(offset: Offset, loweringCount: Int)] = partitions.map { partition in
       partition.withAttachedLog { state in
         state.logStart.isQueued = false
-        return state.log.logStartOffset
+        return (state.log.logStartOffset, state.logStart.loweringCount)
       }
     }
     if directory.health.hasFailed { return }
@@ -68,11 +78,8 @@ struct LogStartRecorder: Sendable {
     }
     for (partition, start) in zip(partitions, starts) {
       partition.stepWithAttachedLog { state, effects in
-        state.logStart.stored = min(start, state.log.logStartOffset)
-        switch state.role {
-        case .leader: partition.handle(Partition.Machine.Input.logStartStored(state.logStart.stored), &state, &effects)
-        case .follower: partition.handle(Partition.Follower.Input.logStartStored(state.logStart.stored), &state, &effects)
-        }
+        guard start.loweringCount == state.logStart.loweringCount else { return Self(partition).storeIfNeeded(&state) }
+        Self(partition).note(stored: start.offset, &state, &effects)
       }
     }
   }

@@ -84,3 +84,27 @@ def test_a_cancellation_keeps_a_target_that_crashed_before_the_leader_loses_powe
     cluster.restart(1, 2)
     cluster.expect_records(OLD + NEW)
     assert code == "INVALID_REPLICA_ASSIGNMENT"
+
+
+@pytest.mark.parametrize("cause", ["timeout", "unregistration", "cancellation"])
+def test_going_back_to_one_replica_does_not_drop_the_second_copy(brokers, cause):
+    # The racks rule out a substitute.
+    cluster = brokers(4, {"reassignment.target.timeout.ms": 200} if cause == "timeout" else {}, racks="abcd")
+    cluster.create_topic([1], WITHOUT_SYNCS)
+    cluster.wait_for_syncs(1)
+    cluster.pause(3)
+    cluster.reassign(1, 2, 3)
+    cluster.wait_for_isr(1, 2)
+    cluster.write(NEW)
+    # Broker 1 loses power here, but the controller does not notice at once.
+    cluster.pause(1)
+    cluster.kill(3)
+    if cause == "cancellation":
+        assert requests.reassign(cluster.informed, None) == "INVALID_REPLICA_ASSIGNMENT"
+    else:
+        if cause == "unregistration":
+            cluster.apus("cluster", "unregister", 3)
+        cluster.wait_for(lambda: cluster.partition().replica_nodes == [1, 2], "only the absent target is dropped")
+    cluster.lose_power(1)
+    cluster.restart(1)
+    cluster.expect_records(OLD + NEW)

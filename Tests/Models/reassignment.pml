@@ -94,7 +94,7 @@ inline revert() { forbid(offlineDropsCopy, losesLastResort(adding)); assigned = 
 #ifdef REVERT_DROPS_HOLDERS
 #define mayRevert hasOriginalLeader
 #else
-#define mayRevert (isSubset(holders, original) || hasOriginalLeader && isSubset(original, holders))
+#define mayRevert (isSubset(holders, original) || hasOriginalLeader && isSubset(original, holders) && count(original) >= MINIMUM)
 #endif
 
 #ifdef CANCEL_DROPS_HOLDERS
@@ -169,8 +169,7 @@ end:
             n == 0 && (adding | removing) && mayCancel && mayDrop(adding & (running | holders)) ->
             printf("operator: cancels\n");
             before = holders; revert();
-            needed = min(MINIMUM, count(assigned));
-            forbid(cancellationDropsCopies, copies < min(needed, count(before)))
+            forbid(cancellationDropsCopies, copies < min(MINIMUM, count(before)))
           }
        :: isAbsentTarget(n) && isr && (ALL & running & ~assigned) ->
           if
@@ -193,7 +192,7 @@ end:
             isAbsentTarget(n) && mayRevert && mayDrop(adding) ->
             printf("controller: reverts for %d\n", n);
             before = holders; revert();
-            forbid(controllerDropsCopies, copies < min(count(before), count(assigned)))
+            forbid(controllerDropsCopies, copies < count(before) && (copies < count(assigned) || copies < MINIMUM))
           }
        :: isAbsentTarget(n) && !mayRevert && isr && !has(elr, n) ->
           if

@@ -29,9 +29,10 @@ struct PartitionChangeCheck {
     switch self.change.reason {
     case .reassignmentReplanned, .repairAbandoned:
       if kept < holders.count, self.change.after.inSyncReplicas.count < holders.count { self.fail("left \(kept) of the copies \(holders)") }
-    case .reassignmentCancelled where !allowsUnclean: self.requireMinimum(of: holders)
+    case .reassignmentCancelled where !allowsUnclean: self.requireMinimum(of: holders, upTo: .max)
     // An operator who unregisters a broker gives up its copy.
-    case .reassignmentCompleted: self.requireMinimum(of: holders.filter { self.image.broker($0) != nil })
+    case .reassignmentCompleted:
+      self.requireMinimum(of: holders.filter { self.image.broker($0) != nil }, upTo: self.change.after.assignedReplicas.count)
     // The simulated operators ask for an unclean election only where the topic allows none.
     case .uncleanElection where allowsUnclean:
       let (leader, former): (NodeID, [NodeID]) =
@@ -43,11 +44,11 @@ struct PartitionChangeCheck {
     }
   }
 
-  private func requireMinimum(of holders: [NodeID]) {
+  private func requireMinimum(of holders: [NodeID], upTo replicationFactor: Int) {
     let minimum: Int = self.config(Keys.topic.minInSyncReplicas.name).flatMap { Int($0) } ?? 1
     let (after, kept): (PartitionImage, Int) = (self.change.after, holders.count(where: self.change.after.isReplica))
     let joined: Int = after.inSyncReplicas.count { !holders.contains($0) }
-    if kept + joined < min(minimum, holders.count, after.assignedReplicas.count) {
+    if kept + joined < min(minimum, holders.count, replicationFactor) {
       self.fail("left \(kept + joined) copies in place of \(holders), with min.insync.replicas=\(minimum)")
     }
   }

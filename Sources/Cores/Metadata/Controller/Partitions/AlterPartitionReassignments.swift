@@ -194,11 +194,11 @@ extension PartitionPlan {
   func revertKeepsFewer(than count: Int) -> Bool {
     let kept: Int = self.holders.count(where: self.original.contains)
     let dropsSuspect: Bool = self.neededReplicas.contains { !self.holders.contains($0) && !self.original.contains($0) }
-    return (dropsSuspect || kept < min(count, self.holders.count, self.original.count)) && !mutates(self.mutant, .revertDropsCopies)
+    return (dropsSuspect || kept < min(count, self.holders.count)) && !mutates(self.mutant, .revertDropsCopies)
   }
 
-  /// Whether the controller may go back by itself.
-  var revertKeepsCopies: Bool { !self.revertKeepsFewer(than: .max) }
+  /// Whether the controller may go back by itself. Fewer originals than the minimum are not enough: records were acknowledged with more.
+  var revertKeepsCopies: Bool { !self.revertKeepsFewer(than: max(self.original.count, self.minInSyncReplicas)) }
 
   /// Takes the reassignment back: what was to be added goes, what was to be removed stays.
   ///

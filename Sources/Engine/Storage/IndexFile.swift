@@ -20,6 +20,8 @@ struct IndexFile<Entry: IndexEntry>: Sendable {
   private var isStale = false
   /// A missing file has no entries, and one that is torn has those before.
   private let isOptional: Bool
+  /// The file was there, so it is not optional any more.
+  var hadFile: Bool = false
 
   /// How many entries that are in the file are kept in memory all the same, for the look-ups near the end of a busy log.
   private static var memoryCountMax: Int { 8192 }
@@ -36,7 +38,7 @@ struct IndexFile<Entry: IndexEntry>: Sendable {
     let byteCount: Int64
     do throws(DiskError) { byteCount = try self.slot.open().byteCount() } catch {
       guard error.kind == .notFound else { throw .disk(error) }
-      guard self.isOptional else { throw self.corrupt(0, "the file is missing") }
+      guard self.isOptional, !self.hadFile else { throw self.corrupt(0, "the file is missing") }
       self.writtenCount = 0
       return 0
     }
@@ -59,8 +61,8 @@ struct IndexFile<Entry: IndexEntry>: Sendable {
 
   /// The count without asking the file: only what is known.
   var knownCount: Int { self.memoryStart + self.memory.count }
-  /// As far as is known without asking the file.
-  var hasWrittenEntries: Bool { self.writtenCount ?? 0 > 0 }
+  /// Does not ask the file.
+  var mayHaveWrittenEntries: Bool { self.writtenCount.map { $0 > 0 } ?? self.hadFile }
 
   mutating func last() throws(StorageError) -> Entry? {
     let count = try self.count()

@@ -42,13 +42,20 @@ struct LeaderEpochHistory: Sendable {
     try SmallFile.replace(Self.path(in: directory), with: Array(self.cache.checkpointText.utf8), on: disk, synced: synced)
   }
 
-  /// Nil, with a notice, if the file is damaged. A missing file has no epochs.
-  static func read(in directory: String, on disk: any DiskPort, report: inout RecoveryReport) throws(StorageError) -> LeaderEpochCache? {
+  /// Nil, with a notice, if the file is damaged.
+  ///
+  /// - Parameter isExpected: a checkpoint has covered records, so a missing or empty file is damaged too. Without their epochs, a diverged
+  ///   log would pass for the leader's.
+  static func read(
+    in directory: String, on disk: any DiskPort, isExpected: Bool, report: inout RecoveryReport
+  ) throws(StorageError) -> LeaderEpochCache? {
     let path = Self.path(in: directory)
     do throws(DiskError) {
-      guard let text = try SmallFile.readText(path, on: disk) else { return LeaderEpochCache() }
-      if let cache = LeaderEpochCache(checkpointText: text) { return cache }
-      report.notices.append(.fileRebuilt(path: path, reason: "it is not a leader epoch checkpoint of version 0"))
+      var cache: LeaderEpochCache? = LeaderEpochCache()
+      if let text = try SmallFile.readText(path, on: disk) { cache = LeaderEpochCache(checkpointText: text) }
+      if let cache, !cache.entries.isEmpty || !isExpected { return cache }
+      let reason: String = cache == nil ? "it is not a leader epoch checkpoint of version 0" : "it is missing or empty"
+      report.notices.append(.fileRebuilt(path: path, reason: reason))
     } catch {
       guard error.isUnreadable else { throw .disk(error) }
       report.notices.append(.fileRebuilt(path: path, reason: "\(error)"))

@@ -72,8 +72,6 @@ public struct PartitionCopy: Sendable {
   public func finish() throws(StorageError) {
     // The replica may have been there a moment ago.
     try self.target.settleWriteAhead(of: self.partition)
-    // If the move fails, the log opens here again, and takes its log start offset for stored.
-    try? self.source.writeCheckpoints()
     try onDisk { () throws(DiskError) in
       if try self.target.disk.kind(of: self.path) == nil { try self.target.disk.createDirectory(self.path) }
       let from = self.source.directory(of: self.partition)

@@ -48,7 +48,8 @@ extension PartitionLog {
     let checkpointedStart = store.checkpoints.logStartOffset(of: topicPartition)
     var segments = LocalSegments(of: topicPartition, in: store, config: config, endOffset: checkpointedStart)
     let hasExternalSegment = try segments.load(files, now: now)
-    let epochs = try LeaderEpochHistory.read(in: directory, on: store.disk, report: &report)
+    let hasEpochs: Bool = segments.all.contains { $0.byteCount > 0 && max($0.baseOffset, checkpointedStart) < recoveryPoint }
+    let epochs = try LeaderEpochHistory.read(in: directory, on: store.disk, isExpected: hasEpochs, report: &report)
     var log = PartitionLog(
       topicPartition: topicPartition, topicID: topicID, store: store, segments: segments, logStartOffset: checkpointedStart,
       leaderEpochs: epochs ?? LeaderEpochCache(), producers: ProducerTable(), snapshots: files.snapshots)
@@ -59,11 +60,8 @@ extension PartitionLog {
     {
       throw .startMissing(path: directory, offsets: expected..<base)
     }
-    try log.segmentList.read(files)
-    // An operator gives up all lost segments by deleting the first one's file.
-    if files.hasFirstSegmentFile,
-      let offsets = log.segmentList.missingOffsets(among: files.logs, from: checkpointedStart, syncedEnd: recoveryPoint)
-    {
+    if files.hasSegmentList { try log.segmentList.read() }
+    if let offsets = log.segmentList.missingOffsets(among: files.logs, from: checkpointedStart, syncedEnd: recoveryPoint) {
       if mustHaveStart { throw .startMissing(path: directory, offsets: offsets) }
       report.notices.append(.segmentsMissing(path: directory, offsets: offsets))
     }
@@ -115,7 +113,9 @@ extension PartitionLog {
       // The records up to there were deleted, and some of them lost besides: their offsets are not given again.
       try log.truncateFully(to: log.logStartOffset, now: now)
     }
-    for base in log.segmentList.missingIndexes { try log.rebuildTransactionIndex(ofSegment: base, reason: "the file is missing") }
+    for base in log.segmentList.listed(.transactionIndex) where !files.transactionIndexes.contains(base) {
+      try log.rebuildTransactionIndex(ofSegment: base, reason: "the file is missing")
+    }
     try log.producers.open(&log.segments, wasClean: wasClean)
     log.epochs.truncate(toEnd: log.logEndOffset)
     if log.logStartOffset == log.logEndOffset, log.logEndOffset > .zero, !files.isBeingEmptied, let first = epochs?.entries.first,

@@ -18,17 +18,13 @@ struct SegmentListFile: Sendable {
   private var written: Set<Entry> = []
   /// Of the file, if lines can be appended to it.
   private var byteCount: Int64?
-  /// The segments whose transaction index was found, and may not have been read since.
-  private var foundIndexes: Set<Offset> = []
 
   init(of partition: TopicPartition, in store: LogDirectory) { (self.directory, self.store) = (store.directory(of: partition), store) }
 
   private var path: String { self.directory + "/" + LogFileName.segmentList }
 
   /// Skips the lines that a power loss has torn.
-  mutating func read(_ files: DirectoryContents) throws(StorageError) {
-    self.foundIndexes = files.transactionIndexes
-    guard files.hasSegmentList else { return }
+  mutating func read() throws(StorageError) {
     let text: String = try onDisk { () throws(DiskError) in try SmallFile.readText(self.path, on: self.store.disk) } ?? ""
     for line in text.split(whereSeparator: { $0.isNewline }) {
       if let (offset, kind) = LogFileName.parse(String(line)) { self.written.insert(Entry(baseOffset: offset, kind: kind)) }
@@ -36,7 +32,8 @@ struct SegmentListFile: Sendable {
     if text.last?.isNewline == true { self.byteCount = Int64(text.utf8.count) }
   }
 
-  private func listed(_ kind: LogFileName.Kind) -> [Offset] { self.written.filter { $0.kind == kind }.map { $0.baseOffset }.ordered() }
+  /// The base offsets, ascending.
+  func listed(_ kind: LogFileName.Kind) -> [Offset] { self.written.filter { $0.kind == kind }.map { $0.baseOffset }.ordered() }
 
   /// The offsets of the first segments that are missing between those in `found`, unless they are all below `start`. Those from
   /// `syncedEnd` on may not have been durable.
@@ -48,20 +45,13 @@ struct SegmentListFile: Sendable {
     return nil
   }
 
-  /// The base offsets of the segments whose transaction index was not found, ascending.
-  var missingIndexes: [Offset] { self.listed(.transactionIndex).filter { !self.foundIndexes.contains($0) } }
-
-  mutating func noteIndexRebuilt(of baseOffset: Offset) { self.foundIndexes.insert(baseOffset) }
-
   /// Adds the segments that begin below `syncedEnd`. No replacement may be under way.
   mutating func update(_ segments: LocalSegments, syncedEnd: Offset) {
     var entries: [Entry] = []
     for index in 0..<segments.count where segments[index].baseOffset < syncedEnd {
       let base: Offset = segments[index].baseOffset
       if index > 0 { entries.append(Entry(baseOffset: base, kind: .log)) }
-      if segments[index].transactionIndex.hasWrittenEntries || self.foundIndexes.contains(base) {
-        entries.append(Entry(baseOffset: base, kind: .transactionIndex))
-      }
+      if segments[index].transactionIndex.mayHaveWrittenEntries { entries.append(Entry(baseOffset: base, kind: .transactionIndex)) }
     }
     guard !self.written.isSuperset(of: entries), segments.firstFile != nil else { return }
     // Retention leaves its lines behind.
@@ -106,6 +96,5 @@ extension PartitionLog {
     guard let index = self.segments.index(ofBaseOffset: baseOffset) else { return }
     let transactions: [AbortedTransaction] = try self.producers.markedTransactions(of: index, in: &self.segments)
     try self.segments.replaceTransactionIndex(of: index, with: transactions, reason: reason)
-    self.segmentList.noteIndexRebuilt(of: baseOffset)
   }
 }

@@ -521,7 +521,11 @@ final class ReplicaManager: Sendable {
     } catch {
       result = .failure(error)
       // What was appended last may be in memory only, and the log is opened again as one that was closed in good order.
-      do throws(StorageError) { try old.syncEverything() } catch { diskFailure = error }
+      do throws(StorageError) {
+        try old.syncEverything()
+        // Its log start offset then counts as stored.
+        if !partition.surroundings.directory.health.hasFailed { try old.writeCheckpoints() }
+      } catch { diskFailure = error }
     }
     self.endReopening(name, partition.topicID, config)
     // Without the lock: the controller, which is told, may be in this process and have news for this very broker.

@@ -240,6 +240,8 @@ struct DamageTests {
       let producers = try log.producers()
       let what = "seed \(seed), \(try log.damage([.sealedLog]))"
       try log.crash()
+      // Rebuilding the epochs has taken the recovery point back, and a repair waits for it.
+      try log.log.checkpoint()
       #expect(log.log.logEndOffset.rawValue == log.end, "\(what)")
       #expect(log.unreadable(what).count < 40, "\(what)")
       if try log.producers() != producers { incompleteCount += 1 }

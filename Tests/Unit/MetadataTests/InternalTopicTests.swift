@@ -82,6 +82,21 @@ import Testing
     #expect(Set(self.replicas(harness)) == [nodes(1)])
   }
 
+  @Test func aFailedTargetWithCommittedRecordsIsKept() throws {
+    var harness = try self.singleBroker()
+    for broker: Int32 in 2...3 { try harness.addBroker(broker) }
+    let id = TopicIDPartition(try #require(harness.image.topicID(Self.name)), PartitionID(0))
+    // A repair is replacing broker 1, and cannot end before broker 3 is in sync.
+    var repair = PartitionChange()
+    (repair.assignedReplicas, repair.addingReplicas, repair.removingReplicas) = (nodes(1, 2, 3), nodes(2, 3), nodes(1))
+    (repair.inSyncReplicas, repair.directories) = (nodes(1, 2), [1, 2, 3].map(MachineHarness.directory))
+    harness.commit([.config(.topic(Self.name), name: "min.insync.replicas", value: "2"), .partitionChange(id, repair)])
+    try harness.fence(2)
+    try harness.run(GrowInternalTopics())
+    #expect(harness.image.partition(id)?.eligibleLeaderReplicas == nodes(2))
+    #expect(self.replicas(harness)[0] == nodes(1, 2, 3))
+  }
+
   @Test func aFailedTargetIsDroppedAndACancellationIsFinal() throws {
     var harness = try self.singleBroker()
     try harness.addBroker(2)

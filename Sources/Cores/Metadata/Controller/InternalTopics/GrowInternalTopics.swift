@@ -48,7 +48,9 @@ public struct GrowInternalTopics: ControllerRequest {
       else { continue }
       if partition.isReassigning {
         // A replica that is being added counts towards min.insync.replicas, so waiting for a failed one could block writes.
-        guard partition.addingReplicas.contains(where: { !state.canTake(partition, $0) }), plan.revert() else { continue }
+        guard partition.addingReplicas.contains(where: { !state.canTake(partition, $0) }) else { continue }
+        // The target of a repair can have committed records long before the reassignment ends.
+        guard !plan.addingReplicas.contains(where: plan.neededReplicas.contains), plan.revert() else { continue }
       } else {
         guard partition.assignedReplicas.count < min(Int(partition.targetReplicationFactor), factorMax),
           let replicas = placer.addReplica(to: partition)

@@ -108,3 +108,47 @@ def test_going_back_to_one_replica_does_not_drop_the_second_copy(brokers, cause)
     cluster.lose_power(1)
     cluster.restart(1)
     cluster.expect_records(OLD + NEW)
+
+
+def test_going_back_does_not_rely_on_an_original_replica_that_is_down(brokers):
+    cluster = brokers(5, {"reassignment.target.timeout.ms": 200}, racks="abacd")
+    cluster.create_topic([1, 2], WITHOUT_SYNCS | {"min.insync.racks": 2})
+    cluster.wait_for_syncs(1, 2)
+    cluster.pause(4)
+    cluster.reassign(3, 4)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.write(NEW)
+    cluster.lose_power(2)
+    cluster.kill(4)
+    cluster.wait_for(lambda: 4 not in cluster.partition().replica_nodes, "the target is given up")
+    assert 3 in cluster.partition().replica_nodes
+    cluster.lose_power(1)
+    cluster.restart(1, 2)
+    cluster.expect_records(OLD + NEW)
+
+
+def test_going_back_without_the_elr_keeps_every_copy(brokers):
+    cluster = brokers(4, {"reassignment.target.timeout.ms": 200}, racks="abcd")
+    cluster.turn_off_elr()
+    cluster.create_topic([1])
+    cluster.pause(3)
+    cluster.reassign(1, 2, 3)
+    cluster.wait_for_isr(1, 2)
+    cluster.kill(3)
+    cluster.wait_for(lambda: 3 not in cluster.partition().replica_nodes, "the target is given up")
+    assert cluster.partition().replica_nodes == [1, 2]
+
+
+def test_a_repair_drops_a_dead_replica_in_place_of_a_healthy_one(brokers):
+    cluster = brokers(4, racks="aaba")
+    cluster.create_topic([1, 2])
+    cluster.delay_metadata(3)
+    for key, value in (("replica.repair.disk.percent", 100), ("replica.repair.delay.ms", 2_000)):
+        assert requests.set_own_config(cluster.informed, "", key, value) is None
+    cluster.wait_for(lambda: 3 in cluster.partition().replica_nodes, "the repair of the rack spread begins")
+    # It would replace broker 2.
+    cluster.kill(1)
+    cluster.deliver_metadata()
+    cluster.wait_for(lambda: len(cluster.partition().replica_nodes) == 2, "the repair ends")
+    assert set(cluster.partition().replica_nodes) == {2, 3}
+    cluster.expect_records(OLD)

@@ -67,6 +67,8 @@ struct ReplicaRepairer: Sendable {
     var planner: RepairPlanner = RepairPlanner(state, self.settings, disks: disks, avoided: self.avoided)
     let dead: [NodeID] = down.filter { now - self.downSince[$0, default: now] >= delay && !Self.isHeard($0, state) }
     if dead != self.dead { (self.dead, self.scan, self.scanAt, self.stuckCounts) = (dead, PartitionScan(), now, (0, 0)) }
+    let redirected: [MetadataChange] = self.redirect(on: state)
+    guard redirected.isEmpty else { return redirected }
     if !dead.isEmpty { self.visit(&planner, state, now: now) }
     self.relieveDisks(&planner, state, disks, now: now)
     if let calmSince, now - calmSince >= delay, state.image.brokers.contains(where: { $0.rack != nil }) {
@@ -144,6 +146,20 @@ struct ReplicaRepairer: Sendable {
         guard room == disk.room(upTo: self.settings.targetPercent), !disk.replicas.isEmpty else { continue }
         self.obstacle = "a disk of broker \(node) is over \(self.settings.diskPercent) % full, and no broker in a suitable rack has room"
       }
+    }
+  }
+
+  /// A repair does not drop an in-sync replica while one that stays is behind. If that one is dead, it goes instead.
+  private func redirect(on state: ControllerMachine) -> [MetadataChange] {
+    if self.dead.isEmpty { return [] }
+    var planner: PartitionPlanner = PartitionPlanner(state)
+    return state.image.repairs.compactMap { id in
+      guard var plan = planner.plan(id, .deadBrokerRepair), plan.addingReplicas.allSatisfy(plan.inSyncReplicas.contains),
+        let kept = plan.removingReplicas.firstIndex(where: plan.inSyncReplicas.contains),
+        let lost = plan.original.first(where: { self.dead.contains($0) && !plan.removingReplicas.contains($0) })
+      else { return nil }
+      plan.removingReplicas[kept] = lost
+      return plan.change().map { .partitionChange(id, $0) }
     }
   }
 

@@ -197,8 +197,12 @@ extension PartitionPlan {
     return (dropsSuspect || kept < min(count, self.holders.count)) && !mutates(self.mutant, .revertDropsCopies)
   }
 
-  /// Whether the controller may go back by itself. Fewer originals than the minimum are not enough: records were acknowledged with more.
-  var revertKeepsCopies: Bool { !self.revertKeepsFewer(than: max(self.original.count, self.minInSyncReplicas)) }
+  /// Whether the controller may go back by itself. It drops a holder only if the original replicas are all in sync, and meet the minimum.
+  /// Without the ELR that is not known, because the leader can have a minimum of its own.
+  var revertKeepsCopies: Bool {
+    let isRestored: Bool = self.keepsEligible && self.original.allSatisfy(self.inSyncReplicas.contains)
+    return !self.revertKeepsFewer(than: isRestored ? max(self.original.count, self.minInSyncReplicas) : .max)
+  }
 
   /// Takes the reassignment back: what was to be added goes, what was to be removed stays.
   ///

@@ -147,7 +147,9 @@ struct PartitionPlan {
     if !self.isReassigning || self.removingReplicas.contains(elected) { return false }
     let target = self.assignedReplicas.filter { !self.removingReplicas.contains($0) }
     let inSync = self.inSyncReplicas.filter { !self.removingReplicas.contains($0) }
-    let awaited = self.removingReplicas.count > self.addingReplicas.count ? target : self.addingReplicas
+    // Nobody has asked for a repair, so it must not cost a copy. Without the ELR, the leader's minimum is not known.
+    let keepsCount: Bool = (self.partition.repairReason != nil || !self.keepsEligible) && inSync.count < self.inSyncReplicas.count
+    let awaited = self.removingReplicas.count > self.addingReplicas.count || keepsCount ? target : self.addingReplicas
     // A replica that has left the ISR and the ELR can still have the only other copy.
     let isEnough =
       self.removingReplicas.isEmpty || (self.isMutated(.completesBelowMinimum) && self.holders.allSatisfy(inSync.contains))

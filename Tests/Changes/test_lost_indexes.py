@@ -3,7 +3,7 @@
 import pytest
 
 from changing_cluster import NEW, OLD, SMALL_SEGMENTS
-from single_requests import TOPIC, Transaction, stored_records
+from single_requests import TOPIC, Transaction, delete_records, stored_records
 
 
 def let_broker_1_lead(cluster, *isr):
@@ -50,3 +50,20 @@ def test_a_transaction_index_vanishes_before_its_first_use(brokers, origin):
         let_broker_1_lead(cluster, 1, 2)
     index.unlink()
     cluster.expect_records(["key:committed", *later], "--read-committed")
+
+
+@pytest.mark.parametrize("start", [50, len(OLD)])
+@pytest.mark.parametrize("text", [None, "garbled"], ids=["deleted", "corrupt"])
+def test_deleted_records_stay_deleted_without_their_checkpoint(brokers, text, start):
+    cluster = brokers(2)
+    cluster.create_topic([1])
+    assert delete_records(cluster.nodes[1], start) is None
+    cluster.stop(1)
+    (file := cluster.nodes[1].data / "log-start-offset-checkpoint").unlink()
+    if text:
+        file.write_text(text)
+    cluster.restart(1)
+    cluster.write(NEW)
+    cluster.kill(1)
+    cluster.restart(1)
+    cluster.expect_records(OLD[start:] + NEW)

@@ -232,13 +232,23 @@ def test_a_replica_without_a_compacted_segment_copies_the_log_again(brokers, is_
     cluster.expect_records(records)
 
 
-def test_an_only_replica_reports_a_lost_compacted_segment(brokers):
+def test_an_only_replica_without_a_later_segment_waits_for_the_operator(brokers):
     cluster, records = with_compacted_segments(brokers, [1])
     cluster.stop(1)
     lose_kept(cluster)
     cluster.restart(1)
+    cluster.wait_for(lambda: cluster.leader_id() is None, "the partition is offline")
+    cluster.apus("storage", "give-up", 1, "--all", "--yes")
     cluster.expect_records([record for record in records if not record.startswith("kept")])
-    assert any("are missing, and their records are lost" in line for line in cluster.nodes[1].log)
+
+
+@pytest.mark.parametrize("key", ["key", "kept"], ids=["first", "later"])
+def test_an_emptied_segment_counts_as_lost(brokers, key):
+    cluster, records = with_compacted_segments(brokers, [1, 2])
+    cluster.stop(1)
+    next(segment for segment in cluster.segments(1) if key.encode() in segment.read_bytes()).write_bytes(b"")
+    lead_again(cluster)
+    cluster.expect_records(records)
 
 
 def test_segments_that_compaction_has_merged_are_not_missed(brokers):
@@ -274,7 +284,7 @@ def test_retention_does_not_take_a_lost_segment_for_the_end_of_an_expired_one(br
     cluster.expect_records(records)
 
 
-@pytest.mark.parametrize("lost", ["segment", "unlisted segment", "index", "active index"])
+@pytest.mark.parametrize("lost", ["segment", "unlisted segment", "index", "active index", "emptied index"])
 def test_aborted_records_stay_aborted(brokers, lost):
     cluster = brokers(3)
     cluster.create_topic([1, 2], {"segment.bytes": 4_096}, records=[])
@@ -289,6 +299,8 @@ def test_aborted_records_stay_aborted(brokers, lost):
     if lost.endswith("index"):
         (index,) = [file for file in cluster.nodes[1].data.glob(f"{TOPIC}-0/*.txnindex") if file.stat().st_size]
         index.unlink()
+        if lost == "emptied index":
+            index.touch()
     else:
         lose_kept(cluster, is_listed=lost == "segment")
     lead_again(cluster)

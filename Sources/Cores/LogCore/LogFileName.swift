@@ -24,7 +24,7 @@ public enum LogFileName {
   public static let movedMarker: String = "apus-moved"
   /// Holds the base offset of the first segment.
   public static let firstSegment: String = "apus-first-segment"
-  /// Names the other segments, and the transaction indexes.
+  /// Names the segments and transaction indexes that are not empty.
   public static let segmentList: String = "apus-segments"
   /// A download of the backup is replacing the log.
   public static let downloadMarker: String = "apus-downloading"

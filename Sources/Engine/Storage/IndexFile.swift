@@ -20,8 +20,8 @@ struct IndexFile<Entry: IndexEntry>: Sendable {
   private var isStale = false
   /// A missing file has no entries, and one that is torn has those before.
   private let isOptional: Bool
-  /// The file was there, so it is not optional any more.
-  var hadFile: Bool = false
+  /// The file had some, so it is not optional any more.
+  var hadEntries: Bool = false
 
   /// How many entries that are in the file are kept in memory all the same, for the look-ups near the end of a busy log.
   private static var memoryCountMax: Int { 8192 }
@@ -38,10 +38,11 @@ struct IndexFile<Entry: IndexEntry>: Sendable {
     let byteCount: Int64
     do throws(DiskError) { byteCount = try self.slot.open().byteCount() } catch {
       guard error.kind == .notFound else { throw .disk(error) }
-      guard self.isOptional, !self.hadFile else { throw self.corrupt(0, "the file is missing") }
+      guard self.isOptional, !self.hadEntries else { throw self.corrupt(0, "the file is missing") }
       self.writtenCount = 0
       return 0
     }
+    if self.hadEntries, byteCount == 0 { throw self.corrupt(0, "the file is empty") }
     guard self.isOptional || byteCount % Int64(Entry.byteCount) == 0 else {
       throw self.corrupt(byteCount, "its size is not a multiple of \(Entry.byteCount)")
     }
@@ -62,7 +63,7 @@ struct IndexFile<Entry: IndexEntry>: Sendable {
   /// The count without asking the file: only what is known.
   var knownCount: Int { self.memoryStart + self.memory.count }
   /// Does not ask the file.
-  var mayHaveWrittenEntries: Bool { self.writtenCount.map { $0 > 0 } ?? self.hadFile }
+  var mayHaveWrittenEntries: Bool { self.writtenCount.map { $0 > 0 } ?? self.hadEntries }
 
   mutating func last() throws(StorageError) -> Entry? {
     let count = try self.count()

@@ -27,6 +27,12 @@ struct LeaderEpochHistory: Sendable {
   mutating func truncate(toStart offset: Offset) { if self.cache.truncate(toStart: offset) { self.isUnwritten = true } }
   mutating func replace(with cache: LeaderEpochCache) { (self.cache, self.isUnwritten) = (cache, true) }
 
+  mutating func moveStarts(to starts: [LeaderEpoch: Offset]) {
+    var moved: LeaderEpochCache = LeaderEpochCache()
+    for entry in self.cache.entries { moved.assign(entry.epoch, startOffset: starts[entry.epoch] ?? entry.startOffset) }
+    self.replace(with: moved)
+  }
+
   // MARK: The file
 
   /// What the next checkpoint has to write; nil if nothing.

@@ -100,7 +100,10 @@ struct LocalSegments: Sendable {
       var segment = Segment(
         baseOffset: base, directory: self.directory, files: self.store.files, isNew: false, isSealed: files.sealed.contains(base), now: now)
       let status = try onDisk { () throws(DiskError) in try self.store.disk.status(of: segment.log.path) }
-      segment.transactionIndex.hadFile = files.transactionIndexes.contains(base)
+      if files.transactionIndexes.contains(base) {
+        let path: String = segment.transactionIndex.slot.path
+        segment.transactionIndex.hadEntries = try onDisk { () throws(DiskError) in try self.store.disk.byteCount(of: path) } > 0
+      }
       if !self.store.covers(status) { hasExternalSegment = true }
       if let modified = status.modificationTime {
         // Also a time in the future, because this clock may be the one that is wrong.
@@ -439,7 +442,7 @@ struct LocalSegments: Sendable {
     try onDisk { () throws(DiskError) in try SmallFile.replace(slot.path, with: bytes, on: self.store.disk) }
     slot.release()
     self.all[index].transactionIndex = IndexFile(slot: slot, baseOffset: base, isNew: false, isOptional: true)
-    self.all[index].transactionIndex.hadFile = !transactions.isEmpty
+    self.all[index].transactionIndex.hadEntries = !transactions.isEmpty
     self.report(.indexRebuilt(path: slot.path, reason: reason))
   }
 

@@ -45,11 +45,19 @@ extension PartitionLog {
       var rewrite = TailRewrite(disk: store.disk, files: store.files)
       try rewrite.run(directory, recoveryPoint: recoveryPoint, synced: true)
     }
-    let checkpointedStart = store.checkpoints.logStartOffset(of: topicPartition)
+    var checkpointedStart = store.checkpoints.logStartOffset(of: topicPartition)
     var segments = LocalSegments(of: topicPartition, in: store, config: config, endOffset: checkpointedStart)
     let hasExternalSegment = try segments.load(files, now: now)
     let hasEpochs: Bool = segments.all.contains { $0.byteCount > 0 && max($0.baseOffset, checkpointedStart) < recoveryPoint }
     let epochs = try LeaderEpochHistory.read(in: directory, on: store.disk, isExpected: hasEpochs, report: &report)
+    if store.checkpoints.hasLostLogStartOffsets, segments.firstFile != nil, let start = epochs?.entries.first?.startOffset,
+      start > checkpointedStart, start <= recoveryPoint
+    {
+      // A deletion trims the epochs too.
+      checkpointedStart = start
+      store.checkpoints.setLogStartOffset(start, of: topicPartition)
+      if start > files.logs.first ?? .zero { try store.checkpoints.write() }
+    }
     var log = PartitionLog(
       topicPartition: topicPartition, topicID: topicID, store: store, segments: segments, logStartOffset: checkpointedStart,
       leaderEpochs: epochs ?? LeaderEpochCache(), producers: ProducerTable(), snapshots: files.snapshots)
@@ -61,8 +69,9 @@ extension PartitionLog {
       throw .startMissing(path: directory, offsets: expected..<base)
     }
     if files.hasSegmentList { try log.segmentList.read() }
-    if let offsets = log.segmentList.missingOffsets(among: files.logs, from: checkpointedStart, syncedEnd: recoveryPoint) {
-      if mustHaveStart { throw .startMissing(path: directory, offsets: offsets) }
+    if let offsets = log.segmentList.missingOffsets(in: segments, from: checkpointedStart, syncedEnd: recoveryPoint) {
+      // Even an only replica waits for its operator: a lost segment may have had the marker that aborted earlier records.
+      if mustHaveStart || mustBeComplete { throw .startMissing(path: directory, offsets: offsets) }
       report.notices.append(.segmentsMissing(path: directory, offsets: offsets))
     }
     if hasExternalSegment { log.durability.noteExternal() }
@@ -113,9 +122,7 @@ extension PartitionLog {
       // The records up to there were deleted, and some of them lost besides: their offsets are not given again.
       try log.truncateFully(to: log.logStartOffset, now: now)
     }
-    for base in log.segmentList.listed(.transactionIndex) where !files.transactionIndexes.contains(base) {
-      try log.rebuildTransactionIndex(ofSegment: base, reason: "the file is missing")
-    }
+    try log.rebuildLostTransactionIndexes()
     try log.producers.open(&log.segments, wasClean: wasClean)
     log.epochs.truncate(toEnd: log.logEndOffset)
     if log.logStartOffset == log.logEndOffset, log.logEndOffset > .zero, !files.isBeingEmptied, let first = epochs?.entries.first,

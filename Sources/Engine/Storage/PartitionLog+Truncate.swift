@@ -24,7 +24,7 @@ extension PartitionLog {
       // checkpoint has written would vouch for a list of aborted transactions that is cut back below; the next writes it again.
       let pending = self.producers.snapshots.pending.map { $0.offset }
       try self.producers.snapshots.removeFiles { $0 > end || pending.contains($0) }
-      if self.segments.activeIndex > index { try self.segmentList.removeDurably() }
+      if self.segments.activeIndex > index || position == 0 { try self.segmentList.removeDurably() }
       while self.segments.activeIndex > index { try self.segments.removeLast() }
       try self.segments.cutActive(to: position, offset: end, epochs: self.epochs.cache)
     } catch {

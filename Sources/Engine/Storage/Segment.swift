@@ -406,7 +406,7 @@ struct Segment: Sendable {
     (self.byteCount, self.syncedByteCount, self.sealedByteCount) = (other.byteCount, other.byteCount, other.sealedByteCount)
     self.resetTimes(other.pacing)
     (self.firstTimestamp, self.lastTouched) = (other.firstTimestamp, lastTouched)
-    self.transactionIndex.hadFile = other.transactionIndex.knownCount > 0
+    self.transactionIndex.hadEntries = other.transactionIndex.knownCount > 0
     self.trustedFrom = 0
   }
 

@@ -6,7 +6,7 @@ import Model
 /// Lists the files of a log whose loss nothing else shows in time. A missing segment would pass for a gap that compaction has left, or for
 /// the end of the previous one. A missing transaction index would mean that nothing was aborted.
 ///
-/// Invariant: the log has deleted no listed segment, except from the front. So a write needs no sync, and may fail.
+/// Invariant: the log has neither emptied a listed segment, nor deleted one except from the front. So a write needs no sync, and may fail.
 struct SegmentListFile: Sendable {
   private struct Entry: Hashable {
     let baseOffset: Offset
@@ -35,14 +35,19 @@ struct SegmentListFile: Sendable {
   /// The base offsets, ascending.
   func listed(_ kind: LogFileName.Kind) -> [Offset] { self.written.filter { $0.kind == kind }.map { $0.baseOffset }.ordered() }
 
-  /// The offsets of the first segments that are missing between those in `found`, unless they are all below `start`. Those from
-  /// `syncedEnd` on may not have been durable.
-  func missingOffsets(among found: [Offset], from start: Offset, syncedEnd: Offset) -> Range<Offset>? {
-    let present: Set<Offset> = Set(found)
-    for base in self.listed(.log) where !present.contains(base) && base > found.first ?? base && base < syncedEnd {
-      if let end = found.first(where: { $0 > base }), end > start { return base..<end }
+  /// The offsets of the first closed segment that is missing or was emptied, unless they are all below `start`. Segments from `syncedEnd`
+  /// on may not have been durable.
+  func missingOffsets(in segments: LocalSegments, from start: Offset, syncedEnd: Offset) -> Range<Offset>? {
+    guard segments.count > 1 else { return nil }
+    for base in self.listed(.log) where base >= segments.baseOffset && base < min(syncedEnd, segments.active.baseOffset) {
+      let end: Offset = segments.endOffset(of: segments.index(for: base))
+      if !Self.has(base, in: segments), end > start { return base..<end }
     }
     return nil
+  }
+
+  private static func has(_ baseOffset: Offset, in segments: LocalSegments) -> Bool {
+    segments.index(ofBaseOffset: baseOffset).map { segments[$0].byteCount > 0 } ?? false
   }
 
   /// Adds the segments that begin below `syncedEnd`. No replacement may be under way.
@@ -50,7 +55,7 @@ struct SegmentListFile: Sendable {
     var entries: [Entry] = []
     for index in 0..<segments.count where segments[index].baseOffset < syncedEnd {
       let base: Offset = segments[index].baseOffset
-      if index > 0 { entries.append(Entry(baseOffset: base, kind: .log)) }
+      if segments[index].byteCount > 0, segments.count > 1 { entries.append(Entry(baseOffset: base, kind: .log)) }
       if segments[index].transactionIndex.mayHaveWrittenEntries { entries.append(Entry(baseOffset: base, kind: .transactionIndex)) }
     }
     guard !self.written.isSuperset(of: entries), segments.firstFile != nil else { return }
@@ -72,7 +77,7 @@ struct SegmentListFile: Sendable {
 
   /// Removes the file for good, if it lists a segment that the log lacks. Blocks.
   mutating func remove(unlessAllAreIn segments: LocalSegments) throws(StorageError) {
-    let isOutdated: Bool = self.listed(.log).contains { $0 > segments.baseOffset && segments.index(ofBaseOffset: $0) == nil }
+    let isOutdated: Bool = self.listed(.log).contains { $0 >= segments.baseOffset && !Self.has($0, in: segments) }
     if isOutdated { try self.removeDurably() }
   }
 
@@ -89,6 +94,19 @@ struct SegmentListFile: Sendable {
 extension PartitionLog {
   mutating func listSegments(syncedEnd: Offset) {
     if self.state == .online, !self.replacement.isUnderWay { self.segmentList.update(self.segments, syncedEnd: syncedEnd) }
+  }
+
+  /// For a log that is being opened. Blocks.
+  mutating func rebuildLostTransactionIndexes() throws(StorageError) {
+    var isRebuilt: Bool = false
+    for base in self.segmentList.listed(.transactionIndex) {
+      guard let index = self.segments.index(ofBaseOffset: base) else { continue }
+      if self.segments[index].transactionIndex.mayHaveWrittenEntries { continue }
+      try self.rebuildTransactionIndex(ofSegment: base, reason: "the file is missing or empty")
+      isRebuilt = true
+    }
+    // A truncation may have emptied one, whose line would stay.
+    if isRebuilt { try self.segmentList.removeDurably() }
   }
 
   /// Replaces a segment's transaction index by what its markers say. Blocks.

@@ -247,6 +247,7 @@ struct DamageTests {
       if try log.producers() != producers { incompleteCount += 1 }
       for damaged in try log.scrub() where !damaged.damages.isEmpty { try log.repair(damaged) }
       #expect(try log.producers() == producers, "\(what): what the damaged batches said is not known again")
+      #expect(log.unreadable(what).isEmpty, "\(what)")
     }
     #expect(incompleteCount > 5, "no producer was missed")
   }

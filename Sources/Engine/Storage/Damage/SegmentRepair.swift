@@ -35,6 +35,7 @@ public final class SegmentRepair: Sendable {
     /// Why the writer is of no more use: it counts batches that it has not written.
     var failure: StorageError?
     var lacksTransactions: Bool = false
+    var epochStarts: [LeaderEpoch: Offset] = [:]
   }
   private let plan: RewritePlan
   private let index: Int
@@ -71,7 +72,7 @@ public final class SegmentRepair: Sendable {
         if !damage.offsets.isEmpty { (state.missing, state.nextOffset) = (damage, damage.offsets.lowerBound) }
       case nil:
         var replacement: SegmentReplacement = self.plan.replacement(try state.writer.finish(self.transactions), of: self.index, count: 1)
-        replacement.lacksTransactions = state.lacksTransactions
+        (replacement.lacksTransactions, replacement.epochStarts) = (state.lacksTransactions, state.epochStarts)
         return .replace(replacement)
       }
     }
@@ -110,7 +111,11 @@ public final class SegmentRepair: Sendable {
       }
       // The same offset of the same leader is the same record.
       if let epoch = self.plan.expectedAtEnd.epoch(at: header.baseOffset), epoch != header.partitionLeaderEpoch {
-        throw .invalidBatch(reason: "offset \(header.baseOffset) has leader epoch \(header.partitionLeaderEpoch), expected \(epoch)")
+        // Epochs that were rebuilt from a damaged log begin only after the damage.
+        guard header.partitionLeaderEpoch == self.plan.expectedAtEnd.epoch(at: missing.offsets.upperBound), isWhole else {
+          throw .invalidBatch(reason: "offset \(header.baseOffset) has leader epoch \(header.partitionLeaderEpoch), expected \(epoch)")
+        }
+        if state.epochStarts[header.partitionLeaderEpoch] == nil { state.epochStarts[header.partitionLeaderEpoch] = header.baseOffset }
       }
       // Replicas are compacted each for itself: records that are gone there may be what keeps others from coming back here.
       if isWhole, header.recordCount != header.lastOffsetDelta &+ 1 {

@@ -27,7 +27,10 @@ public struct SegmentReplacement: Sendable {
   var removesTombstones: Bool = false
   /// A repair has brought back abort markers that the transaction index lacks.
   var lacksTransactions: Bool = false
+  /// A repair has shown that these leader epochs begin earlier than the log knew.
+  var epochStarts: [LeaderEpoch: Offset] = [:]
 
+  var outdatesSegmentList: Bool { self.replaced.count > 1 || self.segment.byteCount == 0 }
   var swapFiles: SwapFiles { SwapFiles(directory: self.directory, disk: self.store.disk, gate: self.gate) }
 
   var markerPath: String {
@@ -45,7 +48,7 @@ public struct SegmentReplacement: Sendable {
     do throws(DiskError) {
       try self.store.writeAhead.revoke(self.topicPartition)
       try self.gate.pass(self.generation) { () throws(DiskError) in
-        if self.replaced.count > 1, try SegmentListFile(of: self.topicPartition, in: self.store).remove() { try self.syncNames() }
+        if self.outdatesSegmentList, try SegmentListFile(of: self.topicPartition, in: self.store).remove() { try self.syncNames() }
         if self.usesSwapFiles {
           try self.swapFiles.commit(self.segment.baseOffset)
         } else {
@@ -126,7 +129,7 @@ extension PartitionLog {
   /// new segment was written; it is to be abandoned then.
   public mutating func beginReplacement(_ replacement: SegmentReplacement) -> Bool {
     guard case .online = self.state, self.place(of: replacement) != nil else { return false }
-    if replacement.replaced.count > 1 { self.segmentList.invalidate() }
+    if replacement.outdatesSegmentList { self.segmentList.invalidate() }
     return self.replacement.begin(markerPath: replacement.markerPath)
   }
 
@@ -159,7 +162,10 @@ extension PartitionLog {
       self.takeOffline("cannot swap in a rewritten segment: \(error)")
       throw .disk(error)
     }
+    // The line of an index that is empty now would have the next start rebuild it.
+    if old.first?.transactionIndex.mayHaveWrittenEntries == true, !segment.transactionIndex.hadEntries { self.segmentList.invalidate() }
     self.segments.replace(place, with: segment)
+    if !replacement.epochStarts.isEmpty { self.epochs.moveStarts(to: replacement.epochStarts) }
     if replacement.lacksTransactions { try self.rebuildTransactionIndex(ofSegment: segment.baseOffset, reason: "it lacked a marker") }
     try self.producers.noteReplacement(from: segment.baseOffset, upTo: replacement.endOffset, in: &self.segments)
     return removal

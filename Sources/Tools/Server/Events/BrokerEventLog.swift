@@ -74,7 +74,7 @@ struct BrokerEventLog: BrokerEvents {
     case .replicaHeld(let partition, let node, let reason):
       self.log.error(
         """
-        replica stays offline because it may be the only copy: bring its directory back and restart, or run \
+        replica stays offline because it may be the only copy: start the other replicas, bring its files back and restart, or run \
         `apus storage give-up \(node) \(partition.topic):\(partition.partition)`
         """, metadata: ["partition": "\(partition)", "reason": "\(reason)"])
     case .replicaGivenUp(let partition, let clientID):

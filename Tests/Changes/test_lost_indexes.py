@@ -3,7 +3,7 @@
 import pytest
 
 from changing_cluster import NEW, OLD, SMALL_SEGMENTS
-from single_requests import TOPIC, Transaction, delete_records, stored_records
+from single_requests import TOPIC, Transaction, stored_records
 
 
 def let_broker_1_lead(cluster, *isr):
@@ -52,18 +52,18 @@ def test_a_transaction_index_vanishes_before_its_first_use(brokers, origin):
     cluster.expect_records(["key:committed", *later], "--read-committed")
 
 
-@pytest.mark.parametrize("start", [50, len(OLD)])
-@pytest.mark.parametrize("text", [None, "garbled"], ids=["deleted", "corrupt"])
-def test_deleted_records_stay_deleted_without_their_checkpoint(brokers, text, start):
-    cluster = brokers(2)
-    cluster.create_topic([1])
-    assert delete_records(cluster.nodes[1], start) is None
-    cluster.stop(1)
-    (file := cluster.nodes[1].data / "log-start-offset-checkpoint").unlink()
-    if text:
-        file.write_text(text)
-    cluster.restart(1)
+def test_a_log_with_damage_and_without_its_epochs_does_not_lead(brokers):
+    cluster = brokers(4)
+    cluster.create_topic([1, 2, 3], {"min.insync.replicas": 2})
+    cluster.lose_leader_with([f"uncommitted-{number}:value" for number in range(len(NEW))])
     cluster.write(NEW)
-    cluster.kill(1)
-    cluster.restart(1)
-    cluster.expect_records(OLD[start:] + NEW)
+    cluster.write(["last:1"])
+    cluster.stop(3, 2)
+    (segment,) = cluster.segments(2)
+    segment.write_bytes(segment.read_bytes().replace(b"new-0", b"NEW-0"))
+    segment.with_name("leader-epoch-checkpoint").unlink()
+    cluster.restart(2, 1)
+    assert cluster.elected_leader() is None
+    cluster.restart(3)
+    let_broker_1_lead(cluster, 1, 2, 3)
+    cluster.expect_records([*OLD, *NEW, "last:1"])

@@ -44,8 +44,6 @@ final class CheckpointStore: Sendable {
   }
   /// False if the directory was new, or its checkpoint files were deleted.
   let hadFiles: Bool
-  /// Their file was missing or corrupt.
-  let hasLostLogStartOffsets: Bool
   private let disk: any DiskPort
   private let directory: String
   private let names: DirectoryNames
@@ -59,7 +57,6 @@ final class CheckpointStore: Sendable {
     var tables = Tables(isInDoubt: isInDoubt)
     tables.recoveryPoints = try Self.read(LogDirectoryFile.recoveryPoints, disk, directory, &notices)
     tables.logStartOffsets = try Self.read(LogDirectoryFile.logStartOffsets, disk, directory, &notices)
-    let isStartsFileCorrupt: Bool = tables.logStartOffsets.isChanged
     tables.highWatermarks = try Self.read(LogDirectoryFile.highWatermarks, disk, directory, &notices)
     tables.compactedEnds = try Self.read(LogDirectoryFile.compactedEnds, disk, directory, &notices)
     tables.gapsEnds = try Self.read(LogDirectoryFile.gapsEnds, disk, directory, &notices)
@@ -68,8 +65,6 @@ final class CheckpointStore: Sendable {
     let gapsFile = try onDisk { () throws(DiskError) in try disk.kind(of: directory + "/" + LogDirectoryFile.gapsEnds) }
     let pointsFile: String = directory + "/" + LogDirectoryFile.recoveryPoints
     self.hadFiles = try onDisk { () throws(DiskError) in gapsFile == nil ? try disk.kind(of: pointsFile) : gapsFile } != nil
-    let startsFile: String = directory + "/" + LogDirectoryFile.logStartOffsets
-    self.hasLostLogStartOffsets = try onDisk { () throws(DiskError) in try disk.kind(of: startsFile) } == nil || isStartsFileCorrupt
     if gapsFile == nil || tables.gapsEnds.isChanged {
       // Another broker has written these logs, Apache Kafka perhaps, or the file is damaged: they may have gaps as far as they go.
       tables.gapsEnds = Table(offsets: tables.recoveryPoints.offsets, isChanged: true)

@@ -45,19 +45,11 @@ extension PartitionLog {
       var rewrite = TailRewrite(disk: store.disk, files: store.files)
       try rewrite.run(directory, recoveryPoint: recoveryPoint, synced: true)
     }
-    var checkpointedStart = store.checkpoints.logStartOffset(of: topicPartition)
+    let checkpointedStart = store.checkpoints.logStartOffset(of: topicPartition)
     var segments = LocalSegments(of: topicPartition, in: store, config: config, endOffset: checkpointedStart)
     let hasExternalSegment = try segments.load(files, now: now)
     let hasEpochs: Bool = segments.all.contains { $0.byteCount > 0 && max($0.baseOffset, checkpointedStart) < recoveryPoint }
     let epochs = try LeaderEpochHistory.read(in: directory, on: store.disk, isExpected: hasEpochs, report: &report)
-    if store.checkpoints.hasLostLogStartOffsets, segments.firstFile != nil, let start = epochs?.entries.first?.startOffset,
-      start > checkpointedStart, start <= recoveryPoint
-    {
-      // A deletion trims the epochs too.
-      checkpointedStart = start
-      store.checkpoints.setLogStartOffset(start, of: topicPartition)
-      if start > files.logs.first ?? .zero { try store.checkpoints.write() }
-    }
     var log = PartitionLog(
       topicPartition: topicPartition, topicID: topicID, store: store, segments: segments, logStartOffset: checkpointedStart,
       leaderEpochs: epochs ?? LeaderEpochCache(), producers: ProducerTable(), snapshots: files.snapshots)
@@ -105,6 +97,10 @@ extension PartitionLog {
     }
     if !wasClean {
       try log.recover(rebuildingEpochs: epochs == nil, report: &report)
+      // An epoch may begin within the damage. As the leader, this log would then take a diverged one for its own beginning.
+      if epochs == nil, mustHaveStart, mustBeComplete, let offsets = report.damagedOffsets {
+        throw .startMissing(path: directory, offsets: offsets)
+      }
       log.segments.noteRecovered(from: max(recoveryPoint, log.segments.baseOffset), now: now)
     }
     report.wasClean = wasClean

@@ -25,7 +25,7 @@ extension PartitionLog {
     while index < self.segments.count {
       if self.segments[index].sealed != nil {
         try self.segments.recoverSealed(index)
-        if self.logEndOffset > epochsEnd { try self.readEpochs(of: index, into: &epochs) }
+        if self.logEndOffset > epochsEnd { try self.readEpochs(of: index, into: &epochs, report: &report) }
         index += 1
         continue
       }
@@ -64,13 +64,14 @@ extension PartitionLog {
     if hasChanged { try self.syncRecovered(from: first) }
   }
 
-  private mutating func readEpochs(of index: Int, into epochs: inout LeaderEpochCache) throws(StorageError) {
+  private mutating func readEpochs(of index: Int, into epochs: inout LeaderEpochCache, report: inout RecoveryReport) throws(StorageError) {
     var batches = try SurvivingBatches(of: self.segments[index])
     while let (header, _) = try self.segments.next(&batches, in: index) {
       if header.partitionLeaderEpoch > epochs.latestEpoch ?? .unknown {
         epochs.assign(header.partitionLeaderEpoch, startOffset: header.baseOffset)
       }
     }
+    if batches.hasPassedDamage { report.damagedSealedOffsets = self.segments[index].baseOffset..<self.logEndOffset }
   }
 
   private mutating func dropSegments(after index: Int, reason: String, report: inout RecoveryReport) throws(StorageError) {

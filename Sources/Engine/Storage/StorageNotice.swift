@@ -70,6 +70,14 @@ public struct RecoveryReport: Hashable, Sendable {
   public var removedByteCount: Int64 = 0
   public var logEndOffset: Offset = .zero
   public var notices: [StorageNotice] = []
+  /// Of a sealed segment that recovery could not read in full.
+  var damagedSealedOffsets: Range<Offset>?
+
+  /// Some offsets among which recovery has skipped synced records.
+  var damagedOffsets: Range<Offset>? {
+    for case .syncedDataDamaged(_, _, let offsets, _) in self.notices { return offsets }
+    return self.damagedSealedOffsets
+  }
 
   /// Whether anything was checked, cut or repaired. After a `kill -9` thousands of logs may need none of it.
   public var isWorthTelling: Bool { self.scannedByteCount > 0 || self.removedByteCount > 0 || !self.notices.isEmpty }

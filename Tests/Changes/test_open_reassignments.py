@@ -139,6 +139,18 @@ def test_going_back_without_the_elr_keeps_every_copy(brokers):
     assert cluster.partition().replica_nodes == [1, 2]
 
 
+def test_a_move_without_the_elr_waits_for_all_of_its_replicas(brokers):
+    cluster = brokers(4)
+    cluster.turn_off_elr()
+    for number, node in cluster.nodes.items():
+        assert requests.set_own_config(node, number, "min.insync.replicas", 2) is None
+    begin_move(cluster, {"flush.policy": "os", "flush.messages": len(OLD)})
+    cluster.stop(2)
+    assert not happens_within(1, lambda: 2 not in cluster.partition().replica_nodes)
+    cluster.restart(1, 2)
+    expect_move_to_complete(cluster)
+
+
 def test_a_repair_drops_a_dead_replica_in_place_of_a_healthy_one(brokers):
     cluster = brokers(4, racks="aaba")
     cluster.create_topic([1, 2])

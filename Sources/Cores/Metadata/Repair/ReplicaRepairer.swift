@@ -158,7 +158,11 @@ struct ReplicaRepairer: Sendable {
         let kept = plan.removingReplicas.firstIndex(where: plan.inSyncReplicas.contains),
         let lost = plan.original.first(where: { self.dead.contains($0) && !plan.removingReplicas.contains($0) })
       else { return nil }
+      guard plan.partition.hasLeader, !plan.inSyncReplicas.contains(lost) else { return nil }
       plan.removingReplicas[kept] = lost
+      // It could never complete in too few racks.
+      let target: [NodeID] = plan.assignedReplicas.filter { !plan.removingReplicas.contains($0) }
+      guard plan.racks.span(target) >= plan.racks.span(plan.assignedReplicas) else { return nil }
       return plan.change().map { .partitionChange(id, $0) }
     }
   }

@@ -91,7 +91,10 @@ public struct AlterPartitionReassignments: RetriableRequest {
       throw ApiError(
         .invalidReplicaAssignment,
         "The reassignment cannot be cancelled: without its new replicas, committed records would be on fewer than min.insync.replicas="
-          + "\(plan.minInSyncReplicas) replicas. Wait for the original replicas to catch up, or reassign the partition to them.")
+          + "\(plan.minInSyncReplicas) replicas. "
+          + (plan.original.count < plan.minInSyncReplicas
+            ? "Reassign the partition to the replicas that it should keep."
+            : "Wait for the original replicas to catch up, or reassign the partition to them."))
     }
     // A replica that leads now would go: somebody has to be there whose log can be the longest.
     let leavesNobody = plan.partition.hasLeader && !plan.original.contains(where: plan.mayLead)

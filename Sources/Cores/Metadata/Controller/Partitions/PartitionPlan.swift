@@ -148,8 +148,9 @@ struct PartitionPlan {
     let target = self.assignedReplicas.filter { !self.removingReplicas.contains($0) }
     let inSync = self.inSyncReplicas.filter { !self.removingReplicas.contains($0) }
     // Nobody has asked for a repair, so it must not cost a copy. Without the ELR, the leader's minimum is not known.
-    let keepsCount: Bool = (self.partition.repairReason != nil || !self.keepsEligible) && inSync.count < self.inSyncReplicas.count
-    let awaited = self.removingReplicas.count > self.addingReplicas.count || keepsCount ? target : self.addingReplicas
+    let costsCopy: Bool = self.partition.repairReason != nil && inSync.count < self.inSyncReplicas.count
+    let needsAll: Bool = costsCopy || (!self.keepsEligible && !self.removingReplicas.isEmpty)
+    let awaited = self.removingReplicas.count > self.addingReplicas.count || needsAll ? target : self.addingReplicas
     // A replica that has left the ISR and the ELR can still have the only other copy.
     let isEnough =
       self.removingReplicas.isEmpty || (self.isMutated(.completesBelowMinimum) && self.holders.allSatisfy(inSync.contains))

@@ -151,6 +151,22 @@ def test_a_move_without_the_elr_waits_for_all_of_its_replicas(brokers):
     expect_move_to_complete(cluster)
 
 
+@pytest.mark.parametrize("has_elr", [True, False])
+def test_a_cancellation_does_not_rely_on_an_original_replica_that_is_down(brokers, has_elr):
+    cluster = brokers(5, racks="abacd")
+    if not has_elr:
+        cluster.turn_off_elr()
+    cluster.create_topic([1, 2], {"min.insync.replicas": 2, "min.insync.racks": 2} if has_elr else {})
+    cluster.pause(4)
+    cluster.reassign(3, 4)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.kill(2)
+    assert requests.reassign(cluster.informed, None) == "INVALID_REPLICA_ASSIGNMENT"
+    cluster.restart(2)
+    cluster.wait_for_isr(1, 2, 3)
+    assert requests.reassign(cluster.informed, None) is None
+
+
 def test_a_repair_drops_a_dead_replica_in_place_of_a_healthy_one(brokers):
     cluster = brokers(4, racks="aaba")
     cluster.create_topic([1, 2])

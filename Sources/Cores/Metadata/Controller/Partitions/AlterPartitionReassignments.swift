@@ -96,6 +96,15 @@ public struct AlterPartitionReassignments: RetriableRequest {
             ? "Reassign the partition to the replicas that it should keep."
             : "Wait for the original replicas to catch up, or reassign the partition to them."))
     }
+    // The leader can have a minimum of its own.
+    if !allowsUnclean, !plan.keepsEligible, plan.revertKeepsFewer(than: plan.original.count),
+      plan.holders.contains(where: plan.original.contains)
+    {
+      throw ApiError(
+        .invalidReplicaAssignment,
+        "The reassignment cannot be cancelled: that would delete an in-sync replica while an original one is behind, and eligible leader "
+          + "replicas are off. Wait for the original replicas to catch up, or reassign the partition to them.")
+    }
     // A replica that leads now would go: somebody has to be there whose log can be the longest.
     let leavesNobody = plan.partition.hasLeader && !plan.original.contains(where: plan.mayLead)
     let copies: [NodeID] = plan.addingReplicas.filter { plan.mayLead($0) || plan.partition.formerMembers.contains($0) }
@@ -193,19 +202,17 @@ extension PartitionPlan {
 
   var revertLosesRack: Bool { self.racks.span(self.holders.filter(self.original.contains)) < self.racks.span(self.holders) }
 
-  /// Whether going back would drop a suspect, or drop a holder and leave fewer than `count` of them.
+  /// Whether going back would drop a suspect, or drop a holder and leave fewer than `count` in the ISR. A member of the ELR does not count,
+  /// because it may be down after a power loss.
   func revertKeepsFewer(than count: Int) -> Bool {
-    let kept: Int = self.holders.count(where: self.original.contains)
-    let dropsSuspect: Bool = self.neededReplicas.contains { !self.holders.contains($0) && !self.original.contains($0) }
-    return (dropsSuspect || kept < min(count, self.holders.count)) && !mutates(self.mutant, .revertDropsCopies)
+    let dropped: [NodeID] = self.neededReplicas.filter { !self.original.contains($0) }
+    if dropped.isEmpty || mutates(self.mutant, .revertDropsCopies) { return false }
+    return !dropped.allSatisfy(self.holders.contains) || self.inSyncReplicas.count(where: self.original.contains) < count
   }
 
   /// Whether the controller may go back by itself. It drops a holder only if the original replicas are all in sync, and meet the minimum.
   /// Without the ELR that is not known, because the leader can have a minimum of its own.
-  var revertKeepsCopies: Bool {
-    let isRestored: Bool = self.keepsEligible && self.original.allSatisfy(self.inSyncReplicas.contains)
-    return !self.revertKeepsFewer(than: isRestored ? max(self.original.count, self.minInSyncReplicas) : .max)
-  }
+  var revertKeepsCopies: Bool { !self.revertKeepsFewer(than: self.keepsEligible ? max(self.original.count, self.minInSyncReplicas) : .max) }
 
   /// Takes the reassignment back: what was to be added goes, what was to be removed stays.
   ///

@@ -164,7 +164,7 @@ def test_a_cancellation_does_not_rely_on_an_original_replica_that_is_down(broker
     assert requests.reassign(cluster.informed, None) == "INVALID_REPLICA_ASSIGNMENT"
     cluster.restart(2)
     cluster.wait_for_isr(1, 2, 3)
-    assert requests.reassign(cluster.informed, None) is None
+    assert requests.reassign(cluster.informed, None) == (None if has_elr else "INVALID_REPLICA_ASSIGNMENT")
 
 
 def test_a_repair_drops_a_dead_replica_in_place_of_a_healthy_one(brokers):
@@ -180,3 +180,29 @@ def test_a_repair_drops_a_dead_replica_in_place_of_a_healthy_one(brokers):
     cluster.wait_for(lambda: len(cluster.partition().replica_nodes) == 2, "the repair ends")
     assert set(cluster.partition().replica_nodes) == {2, 3}
     cluster.expect_records(OLD)
+
+
+def test_a_repair_without_the_elr_also_replaces_a_second_dead_replica(brokers):
+    cluster = brokers(5)
+    cluster.turn_off_elr()
+    cluster.create_topic([1, 2, 3], {"min.insync.replicas": 2})
+    cluster.relay.set_late([4, 5])
+    for key, value in (("disk.percent", 100), ("max.failed.brokers", 2), ("delay.ms", 1_000)):
+        assert requests.set_own_config(cluster.informed, "", f"replica.repair.{key}", value) is None
+    cluster.kill(3)
+    cluster.wait_for(lambda: len(cluster.partition().replica_nodes) == 4, "the repair begins")
+    cluster.kill(2)
+    cluster.deliver_metadata()
+    cluster.wait_for(lambda: set(cluster.partition().replica_nodes) == {1, 4, 5}, "both are replaced")
+    cluster.expect_records(OLD)
+
+
+def test_giving_up_a_target_keeps_the_racks(brokers):
+    cluster = brokers(5, {"reassignment.target.timeout.ms": 200}, racks="abacd")
+    cluster.turn_off_elr()
+    cluster.create_topic([1, 2], {"min.insync.racks": 2})
+    cluster.pause(4)
+    cluster.reassign(3, 4)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.kill(4)
+    cluster.wait_for(lambda: set(cluster.partition().replica_nodes) == {2, 3}, "the move ends")

@@ -35,8 +35,9 @@ struct RepairPlanner {
 
   /// Replaces all of the partition's replicas on `dead`. False if that is needed and impossible.
   mutating func rebuild(_ id: TopicIDPartition, dead: [NodeID]) -> Bool {
-    guard let partition = self.state.image.partition(id), !partition.isReassigning, !self.planned.contains(id) else { return true }
-    let lost: [NodeID] = partition.assignedReplicas.filter(dead.contains)
+    guard let partition = self.state.image.partition(id), !self.planned.contains(id) else { return true }
+    guard !partition.isReassigning || partition.hasCopiedRepair else { return true }
+    let lost: [NodeID] = partition.assignedReplicas.filter { dead.contains($0) && !partition.removingReplicas.contains($0) }
     return lost.isEmpty || self.replace(lost, of: id, .deadBrokerRepair)
   }
 
@@ -57,15 +58,18 @@ struct RepairPlanner {
   private mutating func replace(_ sources: [NodeID], of id: TopicIDPartition, _ reason: PartitionChangeReason, byteCount: Int64? = nil)
     -> Bool
   {
-    guard self.budget > 0, !self.planned.contains(id), var plan = self.planner.plan(id, reason), !plan.isReassigning,
-      plan.mayLead(plan.partition.leader), plan.leaderRecoveryState == .recovered
+    guard self.budget > 0, !self.planned.contains(id), var plan = self.planner.plan(id, reason),
+      !plan.isReassigning || (reason == .deadBrokerRepair && plan.partition.hasCopiedRepair), plan.mayLead(plan.partition.leader),
+      plan.leaderRecoveryState == .recovered
     else { return false }
     var replicas: [NodeID] = plan.assignedReplicas
     var chosen: [Int] = []
+    let leaving: [NodeID] = plan.removingReplicas
+    func staying(_ nodes: [NodeID]) -> [NodeID] { nodes.filter { !leaving.contains($0) } }
     for source in sources {
       let excluded: [NodeID] = plan.assignedReplicas + replicas + (self.avoided[id] ?? [])
       guard let place = replicas.firstIndex(of: source),
-        let target = self.target(for: source, in: replicas, excluding: excluded, reason, byteCount: byteCount)
+        let target = self.target(for: source, in: staying(replicas), excluding: excluded, reason, byteCount: byteCount)
       else { return false }
       replicas[place] = self.targets[target].node
       chosen.append(target)
@@ -75,10 +79,11 @@ struct RepairPlanner {
     if !mutates(self.state.mutant, .repairDropsCopyFirst) {
       // In this order, the preferred leader is the same after a cancellation.
       plan.assignedReplicas = zip(plan.partition.assignedReplicas, replicas).flatMap { $0 == $1 ? [$0] : [$0, $1] }
-      (plan.addingReplicas, plan.removingReplicas) = (chosen.map { self.targets[$0].node }.sorted(), sources.sorted())
+      plan.addingReplicas = (plan.addingReplicas + chosen.map { self.targets[$0].node }).sorted()
+      plan.removingReplicas = (leaving + sources).sorted()
     }
     // Where min.insync.replicas exceeds the replication factor, one more replica would stop writes until it has caught up.
-    let keepsRacks: Bool = plan.racks.isMet(by: replicas) || reason == .rackSpreadRepair
+    let keepsRacks: Bool = plan.racks.isMet(by: staying(replicas)) || reason == .rackSpreadRepair
     guard plan.canCommit || !couldCommit, keepsRacks, let change = plan.change() else { return false }
     for target in chosen {
       self.targets[target].replicaCount += 1
@@ -108,4 +113,9 @@ struct RepairPlanner {
     }
     return best?.index
   }
+}
+
+extension PartitionImage {
+  /// A repair whose targets are in sync is still open, so it waits for a replica that stays.
+  var hasCopiedRepair: Bool { self.repairReason != nil && self.addingReplicas.allSatisfy(self.inSyncReplicas.contains) }
 }

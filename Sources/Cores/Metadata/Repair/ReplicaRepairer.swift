@@ -149,16 +149,22 @@ struct ReplicaRepairer: Sendable {
     }
   }
 
-  /// A repair does not drop an in-sync replica while one that stays is behind. If that one is dead, it goes instead.
+  /// A repair drops no in-sync replica while one that stays is behind. If that one is dead or its disk is unusable, it goes instead.
   private func redirect(on state: ControllerMachine) -> [MetadataChange] {
-    if self.dead.isEmpty { return [] }
+    if state.image.repairs.isEmpty { return [] }
     var planner: PartitionPlanner = PartitionPlanner(state)
     return state.image.repairs.compactMap { id in
-      guard var plan = planner.plan(id, .deadBrokerRepair), plan.addingReplicas.allSatisfy(plan.inSyncReplicas.contains),
-        let kept = plan.removingReplicas.firstIndex(where: plan.inSyncReplicas.contains),
-        let lost = plan.original.first(where: { self.dead.contains($0) && !plan.removingReplicas.contains($0) })
+      guard let partition = state.image.partition(id), partition.hasLeader, partition.hasCopiedRepair else { return nil }
+      let behind: [NodeID] = partition.assignedReplicas.filter {
+        !partition.inSyncReplicas.contains($0) && !partition.removingReplicas.contains($0)
+      }
+      let unusable: NodeID? = behind.first {
+        state.image.isActive($0) && !(state.image.hasOnline(partition.directory(of: $0), $0) && state.hasRoom(partition, on: $0))
+      }
+      guard let lost = behind.first(where: self.dead.contains) ?? unusable,
+        let kept = partition.removingReplicas.firstIndex(where: partition.inSyncReplicas.contains),
+        var plan = planner.plan(id, self.dead.contains(lost) ? .deadBrokerRepair : .fullDiskRepair)
       else { return nil }
-      guard plan.partition.hasLeader, !plan.inSyncReplicas.contains(lost) else { return nil }
       plan.removingReplicas[kept] = lost
       // It could never complete in too few racks.
       let target: [NodeID] = plan.assignedReplicas.filter { !plan.removingReplicas.contains($0) }

@@ -97,13 +97,11 @@ public struct AlterPartitionReassignments: RetriableRequest {
             : "Wait for the original replicas to catch up, or reassign the partition to them."))
     }
     // The leader can have a minimum of its own.
-    if !allowsUnclean, !plan.keepsEligible, plan.revertKeepsFewer(than: plan.original.count),
-      plan.holders.contains(where: plan.original.contains)
-    {
+    if !allowsUnclean, !plan.keepsEligible, !plan.revertKeepsCopies, plan.holders.contains(where: plan.original.contains) {
       throw ApiError(
         .invalidReplicaAssignment,
-        "The reassignment cannot be cancelled: that would delete an in-sync replica while an original one is behind, and eligible leader "
-          + "replicas are off. Wait for the original replicas to catch up, or reassign the partition to them.")
+        "The reassignment cannot be cancelled: that would delete an in-sync replica, and with eligible leader replicas off the "
+          + "controller does not know the leader's min.insync.replicas. Reassign the partition to the replicas that it should keep.")
     }
     // A replica that leads now would go: somebody has to be there whose log can be the longest.
     let leavesNobody = plan.partition.hasLeader && !plan.original.contains(where: plan.mayLead)
@@ -278,7 +276,12 @@ extension PartitionPlan {
 
   /// Even one that is down keeps the replication factor, and can return or be repaired.
   private mutating func keepRemovingReplica() {
-    let candidates: [NodeID] = self.removingReplicas.filter { $0 != self.uncleanReplica }
+    var candidates: [NodeID] = self.removingReplicas.filter { $0 != self.uncleanReplica }
+    // In too few racks, the move could never complete.
+    let target: [NodeID] = self.assignedReplicas.filter { !self.removingReplicas.contains($0) }
+    let racks: RackRules = self.racks
+    let spanMax: Int = candidates.map { node in racks.span(target + [node]) }.max() ?? 0
+    candidates.removeAll { node in racks.span(target + [node]) < spanMax }
     let kept: NodeID? = candidates.first(where: self.holders.contains) ?? candidates.first(where: self.mayLead) ?? candidates.first
     self.removingReplicas.removeAll { $0 == kept }
   }

@@ -1,10 +1,11 @@
 /* Reassignments of one partition, while brokers stop and return.
  *
  * Covers: starting, replacing, completing and cancelling a reassignment, giving up an absent target with or without a substitute, and
- * automatic unclean elections. A holder is a member of the ISR or the ELR.
+ * automatic unclean elections. With REPAIRS, the controller starts the moves itself, and redirects or extends one that waits for a
+ * replica which is down. A holder is a member of the ISR or the ELR.
  * Leaves out: racks, late metadata, power loss, unregistered brokers, and changes of the minimum. A log either has every committed record
  * or does not. The controller may give up a target at any time while its broker is down, and gives up one at a time.
- * Follows: PartitionPlan, AlterPartitionReassignments, GiveUpReassignmentTargets, ElectUncleanLeader.
+ * Follows: PartitionPlan, AlterPartitionReassignments, GiveUpReassignmentTargets, ReplicaRepairer, ElectUncleanLeader.
  *
  * Broken variants:
  *   REVERT_DROPS_HOLDERS     The controller reverts whenever one original replica can lead.
@@ -13,6 +14,7 @@
  *   KEEPS_STALE_REPLICA      Any replica that was to be removed takes the target's place, even if another one is a holder.
  *   COMPLETES_BELOW_MINIMUM  A reassignment completes as soon as the added replicas are in the ISR.
  *   CANCEL_DROPS_HOLDERS     A cancellation is accepted whenever one original replica can lead.
+ *   REPAIR_DROPS_HEALTHY     A repair completes while a replica that stays is down, and drops one that is in sync.
  *   ELECTS_ADDING_REPLICA    An automatic unclean election may choose a replica that is being added.
  *   FORGETS_UNFINISHED_COPY  A replica that a replaced reassignment was adding counts as an original one.
  *   DROPS_OFFLINE_COPY       A running replica that is being added can be removed while the partition has no leader.
@@ -30,6 +32,9 @@
 #endif
 #ifndef REQUESTS
 #define REQUESTS 2      /* reassignments that the operator starts */
+#endif
+#ifndef REPAIRS
+#define REPAIRS 0       /* 1 if the reassignments are repairs */
 #endif
 
 #define ALL (only(N) - 1)
@@ -58,7 +63,12 @@ hidden byte before, needed, gone, i;
 #else
 #define isEnough (!removing || count(isr & target) >= MINIMUM || isSubset(target, isr))
 #endif
-#define awaited (count(removing) > count(adding) -> target : adding)
+#ifdef REPAIR_DROPS_HEALTHY
+#define costsCopy false
+#else
+#define costsCopy (REPAIRS && (isr & removing))
+#endif
+#define awaited (count(removing) > count(adding) || costsCopy -> target : adding)
 
 /* PartitionPlan.change. `before` has the holders from before the change. */
 inline plan() {
@@ -67,6 +77,8 @@ inline plan() {
   for (i : 0 .. N - 1) { if :: !isr && has(elr & running, i) -> isr = only(i); elr = elr & ~isr :: else fi };
   if
   :: (adding | removing) && (isr & target) && isEnough && isSubset(awaited, isr) ->
+     /* Invariant 6. Nobody has asked for a repair. */
+     forbid(controllerDropsCopies, REPAIRS && (isr & removing) && count(isr & target) < FACTOR);
      assigned = target; adding = 0; removing = 0;
      isr = isr & assigned; elr = elr & assigned;
      needed = min(MINIMUM, count(assigned));
@@ -94,13 +106,13 @@ inline revert() { forbid(offlineDropsCopy, losesLastResort(adding)); assigned = 
 #ifdef REVERT_DROPS_HOLDERS
 #define mayRevert hasOriginalLeader
 #else
-#define mayRevert (isSubset(holders, original) || hasOriginalLeader && isSubset(original, holders) && count(original) >= MINIMUM)
+#define mayRevert (isSubset(holders, original) || isSubset(original, isr) && count(original) >= MINIMUM)
 #endif
 
 #ifdef CANCEL_DROPS_HOLDERS
 #define mayCancel hasOriginalLeader
 #else
-#define mayCancel (mayRevert || hasOriginalLeader && count(holders & original) >= MINIMUM)
+#define mayCancel (mayRevert || count(isr & original) >= MINIMUM)
 #endif
 
 #ifdef KEEPS_STALE_REPLICA
@@ -122,6 +134,16 @@ inline revert() { forbid(offlineDropsCopy, losesLastResort(adding)); assigned = 
 #endif
 
 #define isAbsentTarget(n) has(adding & ~running, n)
+
+inline chooseFree(node) {
+  if
+  :: has(running & ~assigned, 0) -> node = 0
+  :: has(running & ~assigned, 1) -> node = 1
+  :: has(running & ~assigned, 2) -> node = 2
+  :: has(running & ~assigned, 3) -> node = 3
+  :: has(running & ~assigned, 4) -> node = 4
+  fi
+}
 
 /* One process makes every change, so that `plan` is compiled once. */
 active proctype cluster() {
@@ -149,7 +171,23 @@ end:
             forbid(electedUnfinishedCopy, !has(finished, n));
             isr = only(n); complete = isr; before = isr
           }
-       :: n == 0 && requests < REQUESTS ->
+       :: REPAIRS && isr && has(target, n) && (ALL & running & ~assigned) && requests < REQUESTS &&
+          (!(adding | removing) || isSubset(adding, isr) && !has(running, n)) ->
+          chooseFree(other);
+          d_step {
+            printf("controller: repairs %d with %d\n", n, other);
+            before = holders; requests++;
+            assigned = assigned | only(other); adding = adding | only(other); removing = removing | only(n)
+          }
+       :: REPAIRS && isSubset(adding, isr) && has(target & ~running, n) && (removing & isr) ->
+          d_step {
+            printf("controller: redirects the repair to %d\n", n);
+            before = holders;
+            /* The lowest one. */
+            gone = removing & isr; gone = gone & -gone;
+            removing = removing & ~gone | only(n)
+          }
+       :: !REPAIRS && n == 0 && requests < REQUESTS ->
           select(replicas : 1 .. ALL);
           printf("operator: reassigns to %d\n", replicas);
           d_step {
@@ -172,13 +210,7 @@ end:
             forbid(cancellationDropsCopies, copies < min(MINIMUM, count(before)))
           }
        :: isAbsentTarget(n) && isr && (ALL & running & ~assigned) ->
-          if
-          :: has(running & ~assigned, 0) -> other = 0
-          :: has(running & ~assigned, 1) -> other = 1
-          :: has(running & ~assigned, 2) -> other = 2
-          :: has(running & ~assigned, 3) -> other = 3
-          :: has(running & ~assigned, 4) -> other = 4
-          fi;
+          chooseFree(other);
           d_step {
             printf("controller: substitutes %d for %d\n", other, n);
             before = holders;

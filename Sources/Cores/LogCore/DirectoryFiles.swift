@@ -104,6 +104,8 @@ public enum LogDirectoryFile {
   public static let cleanShutdown = ".kafka_cleanshutdown"
   public static let recoveryPoints = "recovery-point-offset-checkpoint"
   public static let logStartOffsets = "log-start-offset-checkpoint"
+  /// Not Kafka's: a copy of `logStartOffsets`.
+  public static let logStartCopy: String = "apus-log-start-offsets"
   public static let highWatermarks = "replication-offset-checkpoint"
   public static let compactedEnds = "cleaner-offset-checkpoint"
   /// Not one of Kafka's: below which offsets a log may lack records because it was copied from one that was compacted.

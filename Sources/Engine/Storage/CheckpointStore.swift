@@ -47,16 +47,24 @@ final class CheckpointStore: Sendable {
   private let disk: any DiskPort
   private let directory: String
   private let names: DirectoryNames
+  private let startCopy: LogStartCopy
   private let tables: Mutex<Tables>
   /// Held while files are written, so that an older table never replaces a younger.
   private let writing = Mutex<Void>(())
 
-  init(disk: any DiskPort, names: DirectoryNames, isInDoubt: Bool, notices: inout [StorageNotice]) throws(StorageError) {
+  /// - Parameter isCopyCurrent: see `LogStartCopy.read`.
+  init(
+    disk: any DiskPort, names: DirectoryNames, isInDoubt: Bool, isCopyCurrent: Bool, notices: inout [StorageNotice]
+  ) throws(StorageError) {
     let directory = names.path
     (self.disk, self.directory, self.names) = (disk, directory, names)
+    let startCopy: LogStartCopy = .init(in: names, on: disk)
+    self.startCopy = startCopy
     var tables = Tables(isInDoubt: isInDoubt)
     tables.recoveryPoints = try Self.read(LogDirectoryFile.recoveryPoints, disk, directory, &notices)
-    tables.logStartOffsets = try Self.read(LogDirectoryFile.logStartOffsets, disk, directory, &notices)
+    let copiedStarts: [TopicPartition: Offset]? = try onDisk { () throws(DiskError) in try startCopy.read(isCurrent: isCopyCurrent) }
+    tables.logStartOffsets = try Self.read(LogDirectoryFile.logStartOffsets, disk, directory, &notices, copy: copiedStarts)
+    if tables.logStartOffsets.offsets != copiedStarts ?? [:] { tables.logStartOffsets.isChanged = true }
     tables.highWatermarks = try Self.read(LogDirectoryFile.highWatermarks, disk, directory, &notices)
     tables.compactedEnds = try Self.read(LogDirectoryFile.compactedEnds, disk, directory, &notices)
     tables.gapsEnds = try Self.read(LogDirectoryFile.gapsEnds, disk, directory, &notices)
@@ -70,7 +78,7 @@ final class CheckpointStore: Sendable {
       tables.gapsEnds = Table(offsets: tables.recoveryPoints.offsets, isChanged: true)
     }
     tables.writtenRecoveryPoints = tables.recoveryPoints.offsets
-    tables.writtenLogStartOffsets = tables.logStartOffsets.offsets
+    tables.writtenLogStartOffsets = tables.logStartOffsets.offsets.merging(copiedStarts ?? [:]) { max($0, $1) }
     tables.writtenHighWatermarks = tables.highWatermarks.offsets
     if isInDoubt {
       for table in [\Tables.recoveryPoints, \.logStartOffsets, \.highWatermarks] { tables[keyPath: table].isChanged = true }
@@ -79,11 +87,16 @@ final class CheckpointStore: Sendable {
   }
 
   private static func read(
-    _ name: String, _ disk: any DiskPort, _ directory: String, _ notices: inout [StorageNotice]
+    _ name: String, _ disk: any DiskPort, _ directory: String, _ notices: inout [StorageNotice], copy: [TopicPartition: Offset]? = nil
   ) throws(StorageError) -> Table {
     let path = directory + "/" + name
-    guard let text = try onDisk({ () throws(DiskError) in try SmallFile.readText(path, on: disk) }) else { return Table() }
-    guard let offsets = CheckpointText.offsets(of: text) else {
+    let text: String? = try onDisk { () throws(DiskError) in try SmallFile.readText(path, on: disk) }
+    guard let offsets = text.flatMap(CheckpointText.offsets) else {
+      if let copy {
+        notices.append(.checkpointRestored(path: path))
+        return Table(offsets: copy, isChanged: true)
+      }
+      if text == nil { return Table() }
       // Without it more is checked than needed, and nothing is lost.
       notices.append(.fileRebuilt(path: path, reason: "it is not a checkpoint of version 0"))
       return Table(offsets: [:], isChanged: true)
@@ -327,7 +340,10 @@ final class CheckpointStore: Sendable {
         }
         do throws(DiskError) {
           if let recovery { try self.write(recovery, LogDirectoryFile.recoveryPoints) }
-          if let starts { try self.write(starts, LogDirectoryFile.logStartOffsets) }
+          if let starts {
+            try self.write(starts, LogDirectoryFile.logStartOffsets)
+            try self.startCopy.write(starts)
+          }
           if let marks { try self.write(marks, LogDirectoryFile.highWatermarks) }
           if let compacted { try self.write(compacted, LogDirectoryFile.compactedEnds) }
           if let gaps { try self.write(gaps, LogDirectoryFile.gapsEnds) }

@@ -95,7 +95,9 @@ public final class LogDirectory: Sendable {
         try disk.syncDirectory(path)
       }
     }
-    let checkpoints = try CheckpointStore(disk: disk, names: names, isInDoubt: markerText == nil, notices: &notices)
+    let checkpoints = try CheckpointStore(
+      disk: disk, names: names, isInDoubt: markerText == nil, isCopyCurrent: synced.map(LogDirectoryFile.listsUnsynced) == true,
+      notices: &notices)
     let external = try onDisk { () throws(DiskError) in try ExternalPartitions(names, on: disk) }
     let files = OpenFileCache(disk: disk, limit: openFilesMax, frames: frames)
     let store = LogDirectory(

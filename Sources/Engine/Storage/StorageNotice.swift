@@ -8,6 +8,7 @@ public enum StorageNotice: Hashable, Sendable, CustomStringConvertible {
   case segmentRemoved(path: String, reason: String)
   case indexRebuilt(path: String, reason: String)
   case fileRebuilt(path: String, reason: String)
+  case checkpointRestored(path: String)
   case snapshotDiscarded(path: String, reason: String)
   /// The log ends before a point that had been synced.
   case syncedDataMissing(path: String, recoveryPoint: Offset, logEndOffset: Offset)
@@ -34,6 +35,7 @@ public enum StorageNotice: Hashable, Sendable, CustomStringConvertible {
     case .segmentRemoved(let path, let reason): "\(path): segment removed, \(reason)"
     case .indexRebuilt(let path, let reason): "\(path): index rebuilt, \(reason)"
     case .fileRebuilt(let path, let reason): "\(path): rebuilt from the log, \(reason)"
+    case .checkpointRestored(let path): "\(path): missing or corrupt, and restored from its copy"
     case .snapshotDiscarded(let path, let reason): "\(path): producer snapshot discarded, \(reason)"
     case .segmentsMissing(let path, let offsets):
       "\(path): the segments of offsets \(offsets.lowerBound) to \(offsets.upperBound + -1) are missing, and their records are lost"

@@ -28,6 +28,10 @@ struct StorageGiveUp: AsyncParsableCommand {
   @OptionGroup var confirmation: Confirmation
   @OptionGroup var client: ClientOptions
 
+  private static let gapWarning: String =
+    "Warning: if a log lacks its first segments and then leads, the other replicas delete those records too. If it lacks a later segment, "
+    + "records whose abort marker was there count as committed. `apus storage status` says what each log lacks."
+
   func validate() throws {
     if self.topics.isEmpty != self.all { throw ValidationError("Specify either topics or --all.") }
   }
@@ -40,6 +44,7 @@ struct StorageGiveUp: AsyncParsableCommand {
       for replica in replicas {
         table.add(replica.id, [.string(replica.foundIn.isEmpty ? "starts empty" : "continues with the log in \(replica.foundIn)")])
       }
+      if replicas.contains(where: { !$0.foundIn.isEmpty }) { StandardError.line(Self.gapWarning) }
       if self.dryRun || replicas.isEmpty {
         table.print(json: self.json)
         return StandardError.line(replicas.isEmpty ? "Broker \(self.node) waits for no missing log." : "Nothing was changed (--dry-run).")

@@ -392,9 +392,15 @@ struct ChangeSafetyTests {
       && longer.partition.suspectReplicas.isEmpty && parted.compare([1: [0: 2, 1: 3], 2: [0: 5]]) == 1
   }
 
-  @Test(arguments: [Int32(1), 2]) func aLongerSuspectWithAnotherLogStartLoses(startsLater: Int32) throws {
+  @Test(arguments: [Int32(1), 2], [Int64(2), 5]) func theMemberThatHasDeletedMoreLeads(startsLater: Int32, suspectEnd: Int64) throws {
     var cluster = try Self.withASuspect()
-    #expect(cluster.compare([1: [0: 2], 2: [0: 5]], starts: [startsLater: 1]) == 1)
+    #expect(cluster.compare([1: [0: 2], 2: [0: suspectEnd]], starts: [startsLater: 1]) == startsLater)
+  }
+
+  @Test func aSuspectThatHasDeletedMoreLeadsOnlyWithEveryRecord() throws {
+    var (shorter, emptied) = (try Self.withASuspect(), try Self.withASuspect())
+    #expect(shorter.compare([1: [0: 3], 2: [0: 2]], starts: [2: 1]) == 1)
+    #expect(emptied.compare([1: [0: 2], 2: [:]], starts: [2: 2]) == 2)
   }
 
   // MARK: Reassignments

@@ -1,3 +1,4 @@
+import Base
 import Model
 
 /// Chooses the leader of a partition that has no clean candidate, from the log ends that its replicas reported.
@@ -34,14 +35,22 @@ struct ReplicaComparison {
     return self.ends.contains { self.knowsCommit($0, missingFrom: best) } ? nil : best.replica
   }
 
-  /// A suspect whose log has all of `confirmed`'s, and more. If that one's disk is damaged, the rest can be committed. It must start
-  /// at the same offset, or it would revive deleted records or lack the first ones.
-  func suspect(beyond confirmed: NodeID) -> NodeID? {
+  /// A former member that has all of `confirmed`'s records, and has got further: it has more records, or has deleted more. If that
+  /// one's disk is damaged or restored, those can be committed. A log that starts earlier would revive deleted records.
+  func member(beyond confirmed: NodeID) -> NodeID? {
     guard self.partition.awaitedReplicas.isEmpty, let own = self.ends.first(where: { $0.replica == confirmed }),
       !mutates(self.state.mutant, .cutsLongerSuspect)
     else { return nil }
-    let suspects: [LogEnd] = self.ends.filter { self.partition.suspectReplicas.contains($0.replica) && $0.startOffset == own.startOffset }
-    return Self.best(suspects.filter { self.extends($0, own) })?.replica
+    let members: [NodeID] = self.partition.suspectReplicas + self.partition.unconfirmedReplicas
+    let candidates: [LogEnd] = self.ends.filter { members.contains($0.replica) && $0.startOffset >= own.startOffset }
+    let further: [LogEnd] = candidates.filter { self.extends($0, own) || self.hasDeletedMore($0, than: own) }
+    return Self.best(further.ordered { $0.startOffset > $1.startOffset })?.replica
+  }
+
+  /// Whether the logs are the same except for their start. A resync reuses offsets, so a start from before one does not count.
+  private func hasDeletedMore(_ log: LogEnd, than other: LogEnd) -> Bool {
+    log.startOffset > other.startOffset && log.endOffset == other.endOffset && log.leaderEpoch >= self.resyncEpoch
+      && (log.leaderEpoch == other.leaderEpoch || Self.isEmptied(log))
   }
 
   /// The replica that has the most of what was committed, if every former member may have lost unsynced records.

@@ -231,7 +231,7 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
     guard var plan = planner.plan(self.partition, .election) else { throw ApiError(.unknownTopicOrPartition) }
     let comparison: ReplicaComparison = ReplicaComparison(self, plan, on: state)
     let confirmed: NodeID? = comparison.confirmed
-    if let chosen = confirmed.flatMap(comparison.suspect) {
+    if let chosen = confirmed.flatMap(comparison.member) {
       plan.election = .compared(chosen)
     } else if let chosen = confirmed {
       // After a recovery, the longest log can be on a replica that left the ELR when it restarted.

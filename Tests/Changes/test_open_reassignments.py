@@ -151,20 +151,40 @@ def test_a_move_without_the_elr_waits_for_all_of_its_replicas(brokers):
     expect_move_to_complete(cluster)
 
 
-@pytest.mark.parametrize("has_elr", [True, False])
-def test_a_cancellation_does_not_rely_on_an_original_replica_that_is_down(brokers, has_elr):
-    cluster = brokers(5, racks="abacd")
-    if not has_elr:
-        cluster.turn_off_elr()
-    cluster.create_topic([1, 2], {"min.insync.replicas": 2, "min.insync.racks": 2} if has_elr else {})
+def lose_an_original_replica_during_a_move(cluster, configs=None):
+    cluster.create_topic([1, 2], configs)
     cluster.pause(4)
     cluster.reassign(3, 4)
     cluster.wait_for_isr(1, 2, 3)
     cluster.kill(2)
+
+
+@pytest.mark.parametrize("minimum_of", ["the topic", "the broker", "the broker's file"])
+def test_a_cancellation_does_not_rely_on_an_original_replica_that_is_down(brokers, minimum_of):
+    cluster = brokers(5, racks="abacd")
+    if minimum_of != "the topic":
+        cluster.turn_off_elr()
+    if minimum_of == "the broker":
+        assert requests.set_own_config(cluster.nodes[1], 1, "min.insync.replicas", 2) is None
+    if minimum_of == "the broker's file":
+        cluster.apus("broker", "config", "--default", "--delete", "min.insync.replicas")
+        cluster.stop(1)
+        cluster.nodes[1].settings["min.insync.replicas"] = 2
+        cluster.restart(1)
+    lose_an_original_replica_during_a_move(cluster, {"min.insync.replicas": 2, "min.insync.racks": 2} if minimum_of == "the topic" else {})
     assert requests.reassign(cluster.informed, None) == "INVALID_REPLICA_ASSIGNMENT"
     cluster.restart(2)
     cluster.wait_for_isr(1, 2, 3)
-    assert requests.reassign(cluster.informed, None) == (None if has_elr else "INVALID_REPLICA_ASSIGNMENT")
+    assert requests.reassign(cluster.informed, None) is None
+
+
+def test_a_cancellation_without_the_elr_needs_only_the_minimum(brokers):
+    cluster = brokers(5, racks="abacd")
+    cluster.turn_off_elr()
+    lose_an_original_replica_during_a_move(cluster)
+    assert requests.reassign(cluster.informed, None) is None
+    cluster.wait_for_isr(1)
+    cluster.expect_records(OLD)
 
 
 def test_a_repair_drops_a_dead_replica_in_place_of_a_healthy_one(brokers):

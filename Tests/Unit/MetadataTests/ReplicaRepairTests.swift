@@ -1,4 +1,5 @@
 import Base
+import ConfigCore
 import Model
 import Testing
 
@@ -51,6 +52,23 @@ import Testing
     #expect(!world[id].isReassigning)
     world.pass(2)
     #expect(world[id].isReassigning)
+  }
+
+  @Test func repairsThatFillTheLimitStillReplaceASecondDeadBroker() throws {
+    var world = try RackWorld("aaaaa")
+    try world.harness.run(UpdateFeatures([.init(EligibleLeaderReplicasVersion.feature, 0, 2)]))
+    var settings = RepairSettings()
+    settings.delay = .seconds(10)
+    settings.partitionsMax = 1
+    settings.failedBrokersMax = 2
+    world.repairer.configure(settings)
+    let id = try world.add([1, 2, 3])
+    try world.fence(3)
+    world.pass(12)
+    try world.fence(2)
+    try world.harness.alter(id, [1, 4])
+    world.pass(12)
+    #expect(world[id].addingReplicas == nodes(4, 5) && world[id].removingReplicas == nodes(2, 3))
   }
 
   @Test func aCancellationPauses() throws {

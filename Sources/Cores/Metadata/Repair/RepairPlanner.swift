@@ -58,10 +58,12 @@ struct RepairPlanner {
   private mutating func replace(_ sources: [NodeID], of id: TopicIDPartition, _ reason: PartitionChangeReason, byteCount: Int64? = nil)
     -> Bool
   {
-    guard self.budget > 0, !self.planned.contains(id), var plan = self.planner.plan(id, reason),
-      !plan.isReassigning || (reason == .deadBrokerRepair && plan.partition.hasCopiedRepair), plan.mayLead(plan.partition.leader),
+    guard !self.planned.contains(id), var plan = self.planner.plan(id, reason), plan.mayLead(plan.partition.leader),
       plan.leaderRecoveryState == .recovered
     else { return false }
+    // A repair that is extended already counts against the limit.
+    let isExtension: Bool = plan.isReassigning
+    guard isExtension ? reason == .deadBrokerRepair && plan.partition.hasCopiedRepair : self.budget > 0 else { return false }
     var replicas: [NodeID] = plan.assignedReplicas
     var chosen: [Int] = []
     let leaving: [NodeID] = plan.removingReplicas
@@ -91,7 +93,7 @@ struct RepairPlanner {
     }
     self.records.append(.partitionChange(id, change))
     self.planned.insert(id)
-    self.budget -= 1
+    if !isExtension { self.budget -= 1 }
     return true
   }
 

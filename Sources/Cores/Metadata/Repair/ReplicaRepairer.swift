@@ -69,7 +69,11 @@ struct ReplicaRepairer: Sendable {
     if dead != self.dead { (self.dead, self.scan, self.scanAt, self.stuckCounts) = (dead, PartitionScan(), now, (0, 0)) }
     let redirected: [MetadataChange] = self.redirect(on: state)
     guard redirected.isEmpty else { return redirected }
-    if !dead.isEmpty { self.visit(&planner, state, now: now) }
+    if !dead.isEmpty {
+      // The scan stops at the limit, which these repairs may fill while they wait for a dead replica.
+      for id in state.image.repairs { _ = planner.rebuild(id, dead: dead) }
+      self.visit(&planner, state, now: now)
+    }
     self.relieveDisks(&planner, state, disks, now: now)
     if let calmSince, now - calmSince >= delay, state.image.brokers.contains(where: { $0.rack != nil }) {
       self.visit(&planner, state, now: now)

@@ -145,7 +145,8 @@ final class BrokerServer: Sendable {
         },
         cordonedDirectories: { self.logs.directories.forPartitions.filter { $0.isCordoned.load(ordering: .relaxed) }.map { $0.id } },
         unreachableBrokers: { self.replicator.reachability.unreachable },
-        heartbeatSucceeded: { self.replicator.reachability.heartbeatSucceeded() }, addresses: self.services.addresses))
+        heartbeatSucceeded: { self.replicator.reachability.heartbeatSucceeded() }, addresses: self.services.addresses,
+        staticMinInSyncReplicas: node.config.topicDefaults.minInSyncReplicas))
     self.services.addresses?.start()
   }
 

@@ -29,7 +29,14 @@ struct PartitionChangeCheck {
     switch self.change.reason {
     case .reassignmentReplanned, .repairAbandoned:
       if kept < holders.count, self.change.after.inSyncReplicas.count < holders.count { self.fail("left \(kept) of the copies \(holders)") }
-    case .reassignmentCancelled where !allowsUnclean: self.requireMinimum(of: holders, upTo: .max)
+    case .reassignmentCancelled where !allowsUnclean:
+      self.requireMinimum(of: holders, upTo: .max)
+      // A member of the ELR may be down after a power loss, so it cannot replace a running copy.
+      let (inSync, after): ([NodeID], PartitionImage) = (self.before.inSyncReplicas, self.change.after)
+      let isDropped: Bool = inSync.contains { !after.isReplica($0) && self.image.broker($0) != nil }
+      if isDropped, after.inSyncReplicas.count < min(self.minimum, inSync.count, after.assignedReplicas.count) {
+        self.fail("left the ISR \(after.inSyncReplicas) in place of \(inSync), with min.insync.replicas=\(self.minimum)")
+      }
     // An operator who unregisters a broker gives up its copy.
     case .reassignmentCompleted:
       self.requireMinimum(of: holders.filter { self.image.broker($0) != nil }, upTo: self.change.after.assignedReplicas.count)
@@ -44,12 +51,13 @@ struct PartitionChangeCheck {
     }
   }
 
+  private var minimum: Int { self.config(Keys.topic.minInSyncReplicas.name).flatMap { Int($0) } ?? 1 }
+
   private func requireMinimum(of holders: [NodeID], upTo replicationFactor: Int) {
-    let minimum: Int = self.config(Keys.topic.minInSyncReplicas.name).flatMap { Int($0) } ?? 1
     let (after, kept): (PartitionImage, Int) = (self.change.after, holders.count(where: self.change.after.isReplica))
     let joined: Int = after.inSyncReplicas.count { !holders.contains($0) }
-    if kept + joined < min(minimum, holders.count, replicationFactor) {
-      self.fail("left \(kept + joined) copies in place of \(holders), with min.insync.replicas=\(minimum)")
+    if kept + joined < min(self.minimum, holders.count, replicationFactor) {
+      self.fail("left \(kept + joined) copies in place of \(holders), with min.insync.replicas=\(self.minimum)")
     }
   }
 

@@ -25,6 +25,8 @@ public struct BrokerHeartbeat: ControllerRequest {
   public var report: LoadReport?
   /// For `PlaceAddresses`.
   public var addressOrders: [AddressOrder] = []
+  /// For `BrokerMinimums`.
+  public var staticMinInSyncReplicas: Int = 1
 
   public init(
     nodeID: NodeID, epoch: BrokerEpoch, metadataOffset: Offset, wantsFence: Bool = false, wantsShutdown: Bool = false,
@@ -168,6 +170,7 @@ extension ControllerMachine {
     if let busiest = heartbeat.report?.partitions, busiest.count <= LoadReport.partitionsMax {
       self.sessions.busiestPartitions[heartbeat.nodeID] = busiest
     }
+    self.sessions.minimums.note(heartbeat.staticMinInSyncReplicas, of: heartbeat.nodeID)
     if heartbeat.wantsShutdown { self.sessions.shutdownEpochs[heartbeat.nodeID] = heartbeat.epoch }
     // Nobody has read what is not written yet.
     let offset = min(heartbeat.metadataOffset, self.image.offset)

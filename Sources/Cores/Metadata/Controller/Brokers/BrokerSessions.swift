@@ -118,6 +118,7 @@ public struct BrokerSessions: Sendable, Equatable {
   /// The last epoch in which each broker asked to shut down. Its session can outlast its process.
   var shutdownEpochs: [NodeID: BrokerEpoch] = [:]
   var metadataLag: MetadataLagWatch = MetadataLagWatch()
+  var minimums: BrokerMinimums = .init()
   var mutant: ControllerMutant?
 
   public init() {}

@@ -65,7 +65,8 @@ public struct AlterPartitionReassignments: RetriableRequest {
           }
         } else {
           if !plan.partition.isReassigning { throw ApiError(.noReassignmentInProgress) }
-          try self.cancel(&plan, allowsUnclean: planner.rules(topicID)?.allowsUnclean ?? false)
+          let minimum: Int = state.sessions.minimums.highest(of: plan, topic: request.topic, in: state.image)
+          try self.cancel(&plan, minimum: minimum, allowsUnclean: planner.rules(topicID)?.allowsUnclean ?? false)
         }
         if !mutates(state.mutant, .growthOverridesOperator) { plan.targetReplicationFactor = 0 }
         if let change = plan.change() { try records.append(.partitionChange(id, change)) }
@@ -78,7 +79,7 @@ public struct AlterPartitionReassignments: RetriableRequest {
     return Decision(records.records, results)
   }
 
-  private func cancel(_ plan: inout PartitionPlan, allowsUnclean: Bool) throws(ApiError) {
+  private func cancel(_ plan: inout PartitionPlan, minimum: Int, allowsUnclean: Bool) throws(ApiError) {
     if plan.partition.assignedReplicas.allSatisfy({ plan.partition.addingReplicas.contains($0) }) {
       throw ApiError(.invalidReplicaAssignment, "The reassignment cannot be cancelled: no original replica remains.")
     }
@@ -87,21 +88,14 @@ public struct AlterPartitionReassignments: RetriableRequest {
         .invalidReplicaAssignment,
         "The reassignment cannot be cancelled: without its new replicas, committed records would be in fewer racks than min.insync.racks.")
     }
-    if !allowsUnclean, plan.revertKeepsFewer(than: plan.minInSyncReplicas), plan.holders.contains(where: plan.original.contains) {
+    if !allowsUnclean, plan.revertKeepsFewer(than: minimum), plan.holders.contains(where: plan.original.contains) {
       throw ApiError(
         .invalidReplicaAssignment,
         "The reassignment cannot be cancelled: without its new replicas, committed records would be on fewer than min.insync.replicas="
-          + "\(plan.minInSyncReplicas) replicas. "
-          + (plan.original.count < plan.minInSyncReplicas
+          + "\(minimum) replicas. "
+          + (plan.original.count < minimum
             ? "Reassign the partition to the replicas that it should keep."
             : "Wait for the original replicas to catch up, or reassign the partition to them."))
-    }
-    // The leader can have a minimum of its own.
-    if !allowsUnclean, !plan.keepsEligible, !plan.revertKeepsCopies, plan.holders.contains(where: plan.original.contains) {
-      throw ApiError(
-        .invalidReplicaAssignment,
-        "The reassignment cannot be cancelled: that would delete an in-sync replica, and with eligible leader replicas off the "
-          + "controller does not know the leader's min.insync.replicas. Reassign the partition to the replicas that it should keep.")
     }
     // A replica that leads now would go: somebody has to be there whose log can be the longest.
     let leavesNobody = plan.partition.hasLeader && !plan.original.contains(where: plan.mayLead)

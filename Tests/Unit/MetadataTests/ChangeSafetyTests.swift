@@ -16,6 +16,7 @@ struct ChangeSafetyTests {
     .recreatesUnseenTopic: Self.awaitsDeletionBeforeCreation, .revivesDeletedRecords: Self.handsOnTheLogStart,
     .completesBelowMinimum: Self.keepsTheSourceUntilTheTargetsCanCommit, .electsUnsettledLog: Self.electsNoUnsettledLog,
     .cutsLongerSuspect: Self.prefersASuspectThatHasMore, .downgradeForgetsHolders: Self.keepsTheELRWhileItProtectsRecords,
+    .dropsLapsedTarget: Self.keepsATargetThatHasLeftTheISR,
   ]
 
   @Test(arguments: ControllerMutant.allCases.filter { Self.promises[$0] != nil }) func promiseHolds(mutant: ControllerMutant) throws {
@@ -498,6 +499,24 @@ struct ChangeSafetyTests {
     try cluster.fence(1)
     try cluster.restart(1)
     #expect(cluster.partition.leader == NodeID(1) && cluster.partition.uncleanLeaderEpoch == cluster.partition.leaderEpoch)
+  }
+
+  /// Without the ELR, nothing else shows that broker 4 has the only other copy.
+  private static func keepsATargetThatHasLeftTheISR(_ mutant: ControllerMutant?) throws -> Bool {
+    var cluster = try Self.halfMoved(mutant, minInSync: 2)
+    try cluster.setEligible(false)
+    try cluster.harness.alter(cluster.id, [1])
+    var (cancelled, replaced, givenUp) = (cluster, cluster, cluster)
+    _ = try (cancelled.reassign(nil), replaced.reassign([1, 2, 3]))
+    try givenUp.harness.run(GiveUpReassignmentTargets(nodes(5)))
+    return [cancelled, replaced, givenUp].allSatisfy { $0.partition.isReplica(NodeID(4)) }
+  }
+
+  @Test func aTargetThatWasAMemberCountsTowardTheMajority() {
+    var partition = PartitionImage(assignedReplicas: nodes(3, 4, 1, 2), inSyncReplicas: [], leader: .none)
+    partition.addingReplicas = nodes(3, 4)
+    partition.eligibleLeaderReplicas = nodes(3, 1)
+    #expect(partition.isMajority(nodes(1, 3)) && partition.isMajority(nodes(1, 2)) && !partition.isMajority(nodes(1, 4)))
   }
 
   @Test func aCancellationKeepsTheMinimum() throws {

@@ -56,19 +56,28 @@ import Testing
 
   @Test func repairsThatFillTheLimitStillReplaceASecondDeadBroker() throws {
     var world = try RackWorld("aaaaa")
-    try world.harness.run(UpdateFeatures([.init(EligibleLeaderReplicasVersion.feature, 0, 2)]))
     var settings = RepairSettings()
     settings.delay = .seconds(10)
     settings.partitionsMax = 1
     settings.failedBrokersMax = 2
     world.repairer.configure(settings)
-    let id = try world.add([1, 2, 3])
+    let id = try world.add([1, 2, 3], minInSync: 3)
     try world.fence(3)
     world.pass(12)
     try world.fence(2)
     try world.harness.alter(id, [1, 4])
     world.pass(12)
     #expect(world[id].addingReplicas == nodes(4, 5) && world[id].removingReplicas == nodes(2, 3))
+  }
+
+  @Test func aRepairWithoutTheELREndsOnceItMeetsTheMinimum() throws {
+    var world = try RackWorld("aaaa")
+    try world.harness.run(UpdateFeatures([.init(EligibleLeaderReplicasVersion.feature, 0, 2)]))
+    let id = try world.add([1, 2, 3], minInSync: 2)
+    try world.fence(3)
+    world.pass(12)
+    try world.harness.alter(id, [1, 4])
+    #expect(world[id].assignedReplicas == nodes(1, 2, 4))
   }
 
   @Test func aCancellationPauses() throws {

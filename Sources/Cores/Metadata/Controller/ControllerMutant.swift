@@ -61,6 +61,7 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case revivesDeletedRecords
   case toleratesLateMetadata
   case recreatesUnseenTopic
+  case dropsLapsedTarget
 }
 
 /// Whether this build makes the mistake.

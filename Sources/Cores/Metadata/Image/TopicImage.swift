@@ -24,6 +24,8 @@ public struct PartitionImage: Sendable, Hashable {
   public var adoptedLeaderEpoch: LeaderEpoch = .unknown
   public var addingReplicas: [NodeID] = []
   public var removingReplicas: [NodeID] = []
+  /// The adding replicas that have been in the ISR. One that has left it can still have the only other copy of a committed record.
+  public var joinedTargets: [NodeID] = []
   /// Out of the ISR, yet known to hold every record up to the high watermark (KIP-966).
   public var eligibleLeaderReplicas: [NodeID] = []
   public var lastKnownEligibleLeaderReplicas: [NodeID] = []
@@ -72,10 +74,15 @@ public struct PartitionImage: Sendable, Hashable {
     // An operator's reassignment ends automatic growth, even if an older controller wrote it and did not clear the target.
     let isManual = change.reason == .reassignmentStarted || (change.reason == .reassignmentCompleted && !self.isReassigning)
     self.targetReplicationFactor = change.targetReplicationFactor ?? (isManual ? 0 : self.targetReplicationFactor)
+    let formerInSync: [NodeID] = self.inSyncReplicas
     if let replicas = change.inSyncReplicas { self.inSyncReplicas = replicas }
     if let replicas = change.assignedReplicas { self.assignedReplicas = replicas }
     if let replicas = change.addingReplicas { self.addingReplicas = replicas }
     if let replicas = change.removingReplicas { self.removingReplicas = replicas }
+    if !self.addingReplicas.isEmpty || !self.joinedTargets.isEmpty {
+      let joined: [NodeID] = self.joinedTargets + formerInSync + self.inSyncReplicas
+      self.joinedTargets = self.addingReplicas.filter(joined.contains)
+    }
     if let replicas = change.eligibleLeaderReplicas {
       self.eligibleLeaderReplicas = replicas
       // Kafka's controller changes the ELR without knowing this subset of it.

@@ -65,8 +65,7 @@ public struct AlterPartitionReassignments: RetriableRequest {
           }
         } else {
           if !plan.partition.isReassigning { throw ApiError(.noReassignmentInProgress) }
-          let minimum: Int = state.sessions.minimums.highest(of: plan, topic: request.topic, in: state.image)
-          try self.cancel(&plan, minimum: minimum, allowsUnclean: planner.rules(topicID)?.allowsUnclean ?? false)
+          try self.cancel(&plan, allowsUnclean: planner.rules(topicID)?.allowsUnclean ?? false)
         }
         if !mutates(state.mutant, .growthOverridesOperator) { plan.targetReplicationFactor = 0 }
         if let change = plan.change() { try records.append(.partitionChange(id, change)) }
@@ -79,7 +78,7 @@ public struct AlterPartitionReassignments: RetriableRequest {
     return Decision(records.records, results)
   }
 
-  private func cancel(_ plan: inout PartitionPlan, minimum: Int, allowsUnclean: Bool) throws(ApiError) {
+  private func cancel(_ plan: inout PartitionPlan, allowsUnclean: Bool) throws(ApiError) {
     if plan.partition.assignedReplicas.allSatisfy({ plan.partition.addingReplicas.contains($0) }) {
       throw ApiError(.invalidReplicaAssignment, "The reassignment cannot be cancelled: no original replica remains.")
     }
@@ -88,6 +87,7 @@ public struct AlterPartitionReassignments: RetriableRequest {
         .invalidReplicaAssignment,
         "The reassignment cannot be cancelled: without its new replicas, committed records would be in fewer racks than min.insync.racks.")
     }
+    let minimum: Int = plan.highestMinimum
     if !allowsUnclean, plan.revertKeepsFewer(than: minimum), plan.holders.contains(where: plan.original.contains) {
       throw ApiError(
         .invalidReplicaAssignment,
@@ -124,7 +124,7 @@ public struct AlterPartitionReassignments: RetriableRequest {
       }
     }
     // An unfinished copy that is no longer wanted goes at once. As a removing replica, it would pass for an original one.
-    let former: [NodeID] = plan.partition.formerMembers
+    let former: [NodeID] = plan.partition.formerMembers.isEmpty ? [] : plan.partition.formerMembers + plan.neededReplicas
     let unfinished: [NodeID] = former.isEmpty ? [] : plan.partition.addingReplicas.filter { !former.contains($0) }
     if !plan.partition.hasLeader, let copy = unfinished.first(where: { !replicas.contains($0) }) {
       throw ApiError(
@@ -187,15 +187,24 @@ extension PartitionPlan {
   /// The replicas that are known to have every committed record.
   var holders: [NodeID] { self.inSyncReplicas + self.partition.eligibleLeaderReplicas.filter { $0 != self.uncleanReplica } }
 
-  /// The holders, and the suspect replicas: if the holders lose power too, a suspect can have the most complete log.
+  /// The holders, and the replicas that can have the most complete log if the holders lose power or their disks too. Those are the
+  /// suspects and, while the holders are below the minimums, every replica that has been in the ISR.
   var neededReplicas: [NodeID] {
-    self.holders + self.partition.suspectReplicas.filter { $0 != self.uncleanReplica && !self.inSyncReplicas.contains($0) }
+    let holders: [NodeID] = self.holders
+    let isShort: Bool = holders.count < min(self.highestMinimum, self.assignedReplicas.count) || !self.racks.isMet(by: holders)
+    let lapsed: [NodeID] = isShort && !mutates(self.mutant, .dropsLapsedTarget) ? self.original + self.partition.joinedTargets : []
+    let suspects: [NodeID] = self.partition.suspectReplicas
+    return holders + (suspects + lapsed.filter { !suspects.contains($0) }).filter { $0 != self.uncleanReplica && !holders.contains($0) }
   }
 
-  var revertLosesRack: Bool { self.racks.span(self.holders.filter(self.original.contains)) < self.racks.span(self.holders) }
+  /// A member of the ELR cannot stand in for a rack, because it may be down after a power loss.
+  var revertLosesRack: Bool {
+    !self.holders.allSatisfy(self.original.contains)
+      && self.racks.span(self.inSyncReplicas.filter(self.original.contains)) < self.racks.span(self.holders)
+  }
 
-  /// Whether going back would drop a suspect, or drop a holder and leave fewer than `count` in the ISR. A member of the ELR does not count,
-  /// because it may be down after a power loss.
+  /// Whether going back would drop a needed replica that is no holder, or drop a holder and leave fewer than `count` in the ISR. A member
+  /// of the ELR does not count, because it may be down after a power loss.
   func revertKeepsFewer(than count: Int) -> Bool {
     let dropped: [NodeID] = self.neededReplicas.filter { !self.original.contains($0) }
     if dropped.isEmpty || mutates(self.mutant, .revertDropsCopies) { return false }
@@ -203,7 +212,7 @@ extension PartitionPlan {
   }
 
   /// Whether the controller may go back by itself. It drops a holder only if the original replicas are all in sync, and meet the minimum.
-  /// Without the ELR that is not known, because the leader can have a minimum of its own.
+  /// Without the ELR it drops none, because Kafka and earlier releases do not report a minimum of their own.
   var revertKeepsCopies: Bool { !self.revertKeepsFewer(than: self.keepsEligible ? max(self.original.count, self.minInSyncReplicas) : .max) }
 
   /// Takes the reassignment back: what was to be added goes, what was to be removed stays.
@@ -295,7 +304,7 @@ extension PartitionPlan {
   /// Whether none of the other replicas is known to hold anything.
   private func hasNothingElsewhere(than replicas: [NodeID]) -> Bool {
     (self.inSyncReplicas + self.partition.eligibleLeaderReplicas + self.partition.lastKnownEligibleLeaderReplicas
-      + self.partition.suspectReplicas)
+      + self.partition.suspectReplicas + self.neededReplicas)
       .allSatisfy { replicas.contains($0) }
   }
 }

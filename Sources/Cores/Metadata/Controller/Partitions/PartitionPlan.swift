@@ -33,6 +33,8 @@ struct PartitionPlan {
   /// `min.insync.replicas` as it will be with this change.
   let minInSyncReplicas: Int
   let keepsEligible: Bool
+  /// The highest one that a replica's broker applies. Known only during a reassignment; see `BrokerMinimums`.
+  var highestMinimum: Int
   /// The directory of a replica that is new.
   let newDirectory: (NodeID) -> KafkaUUID
   var mutant: ControllerMutant?
@@ -72,6 +74,7 @@ struct PartitionPlan {
     self.partition = partition
     self.reason = reason
     self.minInSyncReplicas = minInSyncReplicas
+    self.highestMinimum = minInSyncReplicas
     self.keepsEligible = keepsEligible
     self.mayLead = mayLead
     self.newDirectory = newDirectory
@@ -147,14 +150,14 @@ struct PartitionPlan {
     if !self.isReassigning || self.removingReplicas.contains(elected) { return false }
     let target = self.assignedReplicas.filter { !self.removingReplicas.contains($0) }
     let inSync = self.inSyncReplicas.filter { !self.removingReplicas.contains($0) }
-    // Nobody has asked for a repair, so it must not cost a copy. Without the ELR, the leader's minimum is not known.
-    let costsCopy: Bool = self.partition.repairReason != nil && inSync.count < self.inSyncReplicas.count
-    let needsAll: Bool = costsCopy || (!self.keepsEligible && !self.removingReplicas.isEmpty)
+    // Nobody has asked for a repair, so it must not cost a copy. Without the ELR, an operator's move waits as in Kafka.
+    let needsAll: Bool =
+      self.partition.repairReason != nil ? inSync.count < self.inSyncReplicas.count : !self.keepsEligible && !self.removingReplicas.isEmpty
     let awaited = self.removingReplicas.count > self.addingReplicas.count || needsAll ? target : self.addingReplicas
     // A replica that has left the ISR and the ELR can still have the only other copy.
     let isEnough =
       self.removingReplicas.isEmpty || (self.isMutated(.completesBelowMinimum) && self.holders.allSatisfy(inSync.contains))
-      || (inSync.count >= min(self.minInSyncReplicas, target.count) && self.racks.span(inSync) >= self.racks.span(self.assignedReplicas))
+      || (inSync.count >= min(self.highestMinimum, target.count) && self.racks.span(inSync) >= self.racks.span(self.assignedReplicas))
     let isDone = self.isMutated(.reassignmentEndsEarly) || (isEnough && awaited.allSatisfy { inSync.contains($0) })
     guard !target.isEmpty, !inSync.isEmpty, isDone else { return false }
     // A leader that the reassignment removes stays until a reachable replica can succeed it.

@@ -73,6 +73,9 @@ struct PartitionPlanner {
     plan.comparesLogs = self.comparesLogs
     (plan.racks, plan.number) = (rules.racks, id.partition)
     plan.restrictions = self.state.image.restrictions
+    if partition.isReassigning {
+      plan.highestMinimum = self.state.sessions.minimums.highest(of: plan, topic: rules.topic.name, in: self.state.image)
+    }
     return plan
   }
 

@@ -157,11 +157,12 @@ struct ReplicaComparison {
 
 extension PartitionImage {
   /// Whether these are more than half of the replicas. Those that a reassignment adds may have nothing yet, and can bear no witness, unless
-  /// there are no others any more.
+  /// there are no others any more, or they are former members.
   func isMajority(_ replicas: [NodeID]) -> Bool {
     let original: [NodeID] = self.assignedReplicas.filter { !self.addingReplicas.contains($0) }
-    let witnesses: [NodeID] = original.isEmpty ? self.assignedReplicas : original
-    return replicas.count { witnesses.contains($0) } * 2 > witnesses.count
+    let choices: [[NodeID]] =
+      original.isEmpty ? [self.assignedReplicas] : [original, original + self.addingReplicas.filter(self.formerMembers.contains)]
+    return choices.contains { witnesses in replicas.count(where: witnesses.contains) * 2 > witnesses.count }
   }
 
   /// The replicas that had every committed record when they last ran. One can be listed twice.

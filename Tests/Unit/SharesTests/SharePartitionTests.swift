@@ -125,7 +125,7 @@ struct SharePartitionTests {
     let story = QueueStory()
     story.fetch("a")
     story.acknowledge("a", (0..<10, .accept))
-    if isRecreated { _ = story.ask(.delete) }
+    if isRecreated { _ = story.ask(.delete()) }
     _ = story.ask(.initialize(stateEpoch: isRecreated ? 1 : 2, startOffset: Offset(3)))
     story.send(.sessionJoined)
     #expect(story.fetch("b") == "")

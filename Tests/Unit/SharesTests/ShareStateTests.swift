@@ -33,6 +33,34 @@ struct ShareStateTests {
     #expect(story.fetch("a", 1) == "3-4×3")
   }
 
+  @Test func aLateResetOrDeletionKeepsTheProgress() throws {
+    let story = QueueStory()
+    let reset = ShareStateRequest.initialize(stateEpoch: 2, startOffset: Offset(3), hasNewEpoch: true)
+    for _ in 0..<2 { _ = try story.ask(reset).get() }
+    _ = try story.ask(.write(ShareState(stateEpoch: 2, leaderEpoch: .unknown, startOffset: Offset(8)))).get()
+    #expect(story.ask(reset) == .failure(ApiError(.fencedStateEpoch)))
+    _ = try story.ask(.delete(throughEpoch: 1)).get()
+    #expect(try story.ask(.summary).get().startOffset == Offset(8))
+    // Kafka resets offsets without a new epoch.
+    _ = try story.ask(.initialize(stateEpoch: 2, startOffset: Offset(3))).get()
+    #expect(try story.ask(.summary).get().startOffset == Offset(3))
+    _ = try story.ask(.delete(throughEpoch: 2)).get()
+    #expect(try story.ask(.summary).get().startOffset == .unknown)
+  }
+
+  /// The group has finished the offsets up to 5, and 7 to 9, under leader epoch 1.
+  @Test(arguments: [(3, 3, []), (8, 5, [7..<8]), (10, 5, [7..<10])] as [(Int64, Int64, [Range<Int64>])])
+  func offsetsThatAreUsedAgainAreDeliveredAgain(logEnd: Int64, start: Int64, finished: [Range<Int64>]) throws {
+    let story = QueueStory()
+    let done = [StateBatch(offsets(7..<10), .acknowledged, deliveryCount: 1)]
+    _ = try story.ask(.write(ShareState(stateEpoch: 1, leaderEpoch: LeaderEpoch(1), startOffset: Offset(5), batches: done))).get()
+    let loss = LogLoss(in: LeaderEpoch(4), epochs: [.init(LeaderEpoch(1), at: .zero), .init(LeaderEpoch(4), at: Offset(logEnd))])
+    let state = try story.ask(.read(LeaderEpoch(4), after: loss)).get()
+    #expect(state.startOffset == Offset(start) && state.batches.map(\.range) == finished.map { offsets($0) })
+    _ = try story.ask(.write(ShareState(stateEpoch: 1, leaderEpoch: LeaderEpoch(4), startOffset: Offset(20)))).get()
+    #expect(try story.ask(.read(LeaderEpoch(5), after: loss)).get().startOffset == Offset(20), "the loss applies once")
+  }
+
   @Test func theLogIsPrunedByLengthAndByTime() {
     let story = QueueStory()
     for offset in 1...10_500 as ClosedRange<Int64> {

@@ -64,5 +64,7 @@ public struct ShareStateChange: Sendable {
   public var id: UInt64
   /// Nil deletes the state.
   public var stateEpoch: Int32?
+  /// State that the group creates after a deletion has a higher epoch than this.
+  public var groupEpoch: Int32
   public var partitions: [(partition: TopicIDPartition, progress: QueueProgress)]
 }

@@ -197,7 +197,8 @@ struct ShareGroups<Token: Sendable>: Sendable {
   private mutating func begin(
     _ offsets: [(TopicIDPartition, QueueProgress)], stateEpoch: Int32?, of id: String, _ purpose: Purpose, _ desk: inout GroupDesk<Token>
   ) {
-    let change: ShareStateChange = ShareStateChange(group: id, id: desk.generator.next(), stateEpoch: stateEpoch, partitions: offsets)
+    let change: ShareStateChange = ShareStateChange(
+      group: id, id: desk.generator.next(), stateEpoch: stateEpoch, groupEpoch: self.groups[id]?.epoch ?? 0, partitions: offsets)
     self.pending[id] = Pending(change: change, purpose: purpose, began: desk.now)
     desk.effects.append(.changeShareState(change))
   }

@@ -98,6 +98,17 @@ public struct ShareState: Equatable, Sendable {
     self.deliveries.remove(before: offset)
   }
 
+  /// Without what it says of the offsets from `end` on. Nil if that is nothing.
+  func truncated(to end: Offset) -> ShareState? {
+    guard max(self.startOffset, self.batches.last?.range.upperBound ?? .unknown) > end else { return nil }
+    let kept: [StateBatch] = self.batches.filter { $0.range.lowerBound < end }.map {
+      StateBatch($0.range.clamped(to: .zero..<end), $0.state, deliveryCount: $0.deliveryCount)
+    }
+    var state: ShareState = .init(stateEpoch: self.stateEpoch, leaderEpoch: self.leaderEpoch, startOffset: min(self.startOffset, end))
+    state.merge(ShareState(startOffset: state.startOffset, batches: kept))
+    return state
+  }
+
   /// Whether it has all of an earlier state, and the same start. A group that was deleted and created again can have the same epoch.
   func continues(_ earlier: ShareState) -> Bool {
     var merged: ShareState = self

@@ -3,11 +3,13 @@ import Model
 
 /// A request to a share coordinator, about one share partition.
 public enum ShareStateRequest: Equatable, Sendable {
-  case initialize(stateEpoch: Int32, startOffset: Offset, deliveries: [Int64] = [])
+  /// `hasNewEpoch`: the sender raises the state epoch for every reset, as Kafka does not. The same epoch then means the same request.
+  case initialize(stateEpoch: Int32, startOffset: Offset, deliveries: [Int64] = [], hasNewEpoch: Bool = false)
   /// Also fences the leaders of earlier epochs.
-  case read(LeaderEpoch)
+  case read(LeaderEpoch, after: LogLoss? = nil)
   case write(ShareState)
-  case delete
+  /// State of a later epoch stays, because this request is late. Kafka and earlier releases name no epoch.
+  case delete(throughEpoch: Int32 = .max)
   case summary
 }
 
@@ -68,10 +70,12 @@ public struct ShareStateMachine<Token: Sendable>: Sendable {
   /// The log was read.
   public mutating func begin(now: Instant, time: Timestamp, into effects: inout [Effect]) { self.schedulePruning(now) }
 
+  /// - Parameter leaderEpoch: of the key's partition. The offset of a reset refers to the log of that epoch.
   public mutating func handle(
-    _ request: ShareStateRequest, _ key: SharePartitionKey, _ token: Token, now: Instant, time: Timestamp, into effects: inout [Effect]
+    _ request: ShareStateRequest, _ key: SharePartitionKey, _ token: Token, leaderEpoch: LeaderEpoch = LeaderEpoch(0), now: Instant,
+    time: Timestamp, into effects: inout [Effect]
   ) {
-    let result: ShareStateResult = self.decide(request, key, time, &effects)
+    let result: ShareStateResult = self.decide(request, key, leaderEpoch, time, &effects)
     effects.append(.respond(token, result))
     self.schedulePruning(now)
   }
@@ -98,24 +102,33 @@ public struct ShareStateMachine<Token: Sendable>: Sendable {
   }
 
   private mutating func decide(
-    _ request: ShareStateRequest, _ key: SharePartitionKey, _ time: Timestamp, _ effects: inout [Effect]
+    _ request: ShareStateRequest, _ key: SharePartitionKey, _ leaderEpoch: LeaderEpoch, _ time: Timestamp, _ effects: inout [Effect]
   ) -> ShareStateResult {
     let entry: Entry? = self.entries[key]
     switch request {
     case .summary: return .success(entry?.state ?? ShareState())
-    case .delete: if entry != nil { self.write(.tombstone(key), &effects) }
-    case .initialize(let epoch, let start, let deliveries):
+    case .delete(let epoch): if let entry, entry.state.stateEpoch <= epoch { self.write(.tombstone(key), &effects) }
+    case .initialize(let epoch, let start, let deliveries, let hasNewEpoch):
       if let entry, epoch != -1, epoch < entry.state.stateEpoch { return .failure(ApiError(.fencedStateEpoch)) }
       // A repeated request must not erase the progress since the first.
       if entry?.state.stateEpoch == epoch, start == .unknown || start == .zero && entry?.state.startOffset != .unknown { break }
+      if hasNewEpoch, let stored = entry?.state, stored.stateEpoch == epoch, start > .zero {
+        // Nobody waits for a late copy. If the state is an earlier group's, the error makes the sender raise its epoch.
+        return stored.startOffset == start ? .success(ShareState()) : .failure(ApiError(.fencedStateEpoch))
+      }
       var state: ShareState = ShareState(
-        stateEpoch: epoch, leaderEpoch: entry?.state.leaderEpoch ?? LeaderEpoch(0), startOffset: start,
+        stateEpoch: epoch, leaderEpoch: max(entry?.state.leaderEpoch ?? leaderEpoch, leaderEpoch), startOffset: start,
         finishedCount: start < .zero ? -1 : 0)
       state.merge(ShareState(startOffset: start, batches: QueueProgress(start: start, deliveries: deliveries).batches))
       self.write(.snapshot(key, snapshotEpoch: entry.map { $0.snapshotEpoch &+ 1 } ?? 0, state, time), &effects)
-    case .read(let epoch):
+    case .read(let epoch, let loss):
       guard let entry else { return .failure(.missingShareState) }
       if epoch < entry.state.leaderEpoch { return .failure(ApiError(.fencedLeaderEpoch)) }
+      if var state = loss?.validEnd(for: entry.state.leaderEpoch).flatMap(entry.state.truncated) {
+        state.leaderEpoch = epoch
+        self.write(.snapshot(key, snapshotEpoch: entry.snapshotEpoch &+ 1, state, time), &effects)
+        return .success(state)
+      }
       if epoch > entry.state.leaderEpoch {
         let fence: ShareState = .init(leaderEpoch: epoch, startOffset: entry.state.startOffset, finishedCount: entry.state.finishedCount)
         self.write(.update(key, snapshotEpoch: entry.snapshotEpoch, fence), &effects)

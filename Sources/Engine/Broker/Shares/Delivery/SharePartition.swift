@@ -1,6 +1,7 @@
 import Base
 import ConfigCore
 import Environment
+import LogCore
 import Metadata
 import Model
 import Replication
@@ -34,6 +35,7 @@ final class SharePartition: Expirable {
     var lastUsed: Instant
     var lastWarning: Instant?
     var isRetired: Bool = false
+    var awaitsConfigs: Bool = false
     var problem: ApiError? { self.machine.stateError ?? self.machine.deadLetterError }
   }
 
@@ -80,6 +82,16 @@ final class SharePartition: Expirable {
       state.lastUsed = self.environment.now()
       return (state.machine.fetchOffset, state.config.isReadCommitted, state.machine.stateError)
     }
+  }
+
+  /// Whether a heartbeat has shown a config change that this broker has yet to read. By the old isolation level or dead-letter topic, a
+  /// delivery could reveal aborted records or drop rejected ones. If so, the fetches are woken again.
+  func awaitsConfigs() -> Bool {
+    let isLate: Bool = !self.log.surroundings.lease.knowsChanges(before: .origin)
+    guard self.state.withLock({ exchange(&$0.awaitsConfigs, with: isLate) }) || isLate else { return false }
+    if !isLate, let config = self.currentConfig() { self.configure(config) }
+    self.fetches.retrySoon()
+    return true
   }
 
   // MARK: - Inputs
@@ -173,7 +185,8 @@ final class SharePartition: Expirable {
   private func perform(_ effect: SharePartitionMachine.Effect) {
     switch effect {
     case .respond(let token, let error): self.state.withLock { $0.confirmations.removeValue(forKey: token) }?.confirm(error)
-    case .callCoordinator(let request):
+    case .callCoordinator(var request):
+      if case .read(let epoch, _) = request { request = .read(epoch, after: self.lastLoss()) }
       self.services.states.send(group: self.key.group, [(self.key.partition, request)]) { self.handle(.coordinatorResponded($0[0])) }
     case .findStartOffset:
       let now: Instant = self.environment.now()
@@ -184,6 +197,16 @@ final class SharePartition: Expirable {
         self.services.deadLetters.write(letters, of: self.log, group: self.key.group, config) { self.handle(.deadLettersWritten($0)) }
       }
     }
+  }
+
+  private func lastLoss() -> LogLoss? {
+    let epoch: LeaderEpoch = self.services.states.lossEpoch(of: self.key.partition)
+    guard epoch != .unknown, epoch <= self.leaderEpoch else { return nil }
+    let starts: [LogLoss.EpochStart] = self.log.state.withLock { state in
+      // This leader's epoch has no entry before its first record.
+      state.log.leaderEpochs.entries.map { .init($0.epoch, at: $0.startOffset) } + [.init(self.leaderEpoch, at: state.log.logEndOffset)]
+    }
+    return LogLoss(in: epoch, epochs: starts)
   }
 
   var readingLane: UInt64 { self.key.partition.topicID.low &+ UInt64(self.key.partition.partition.rawValue) }

@@ -38,6 +38,7 @@ struct ShareReader {
         self.share.fetches.retrySoon()
         throw ApiError(refusal)
       }
+      if self.share.awaitsConfigs() { return nil }
       let read: FetchRead = self.read(from: offset, limits, isReadCommitted: position.isReadCommitted, watch)
       if read.error == .offsetOutOfRange {
         let start: Offset = LeaderLogWriter(self.share.log).logRange.start

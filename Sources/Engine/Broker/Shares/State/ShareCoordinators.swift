@@ -86,9 +86,9 @@ final class ShareCoordinators: Sendable {
     guard let id = self.cache.partition(of: key.coordinatorKey, .shareState), let coordinator = self.coordinators[id] else {
       return .notCoordinator
     }
-    guard self.cache.catalog.image.partition(key.partition) != nil else { return .unknownTopicOrPartition }
+    guard let leaderEpoch = self.cache.catalog.image.partition(key.partition)?.leaderEpoch else { return .unknownTopicOrPartition }
     return coordinator.step(mayWrite: request != .summary) { machine, now, time, effects in
-      machine.handle(request, key, reply, now: now, time: time, into: &effects)
+      machine.handle(request, key, reply, leaderEpoch: leaderEpoch, now: now, time: time, into: &effects)
     }
   }
 

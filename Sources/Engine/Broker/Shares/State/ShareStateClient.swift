@@ -25,12 +25,15 @@ final class ShareStateClient: Sendable {
   /// Carries out a group coordinator's change.
   func apply(_ change: ShareStateChange, _ done: @escaping @Sendable ([ApiError?]) -> Void) {
     let items: [ShareStateItem] = change.partitions.map { partition, progress in
-      (
-        partition,
-        change.stateEpoch.map { .initialize(stateEpoch: $0, startOffset: progress.start, deliveries: progress.deliveries) } ?? .delete
-      )
+      guard let epoch = change.stateEpoch else { return (partition, .delete(throughEpoch: change.groupEpoch)) }
+      return (partition, .initialize(stateEpoch: epoch, startOffset: progress.start, deliveries: progress.deliveries, hasNewEpoch: true))
     }
     self.send(group: change.group, items) { done($0.map { $0.error }) }
+  }
+
+  /// The last leader epoch in which the partition may have lost committed records; `unknown` if there was none.
+  func lossEpoch(of partition: TopicIDPartition) -> LeaderEpoch {
+    self.cache.catalog.image.partition(partition)?.uncleanLeaderEpoch ?? .unknown
   }
 
   /// Returns a result for each item. All must be of one kind. `COORDINATOR_NOT_AVAILABLE` means that the time ran out.

@@ -61,7 +61,8 @@ extension InitializeShareGroupStateRequest: ShareStateMessage {
       topic.partitions.map {
         (
           .init(topic.topicId, index: $0.partition),
-          .initialize(stateEpoch: $0.stateEpoch, startOffset: Offset($0.startOffset), deliveries: $0.deliveries)
+          .initialize(
+            stateEpoch: $0.stateEpoch, startOffset: Offset($0.startOffset), deliveries: $0.deliveries, hasNewEpoch: $0.hasNewEpoch)
         )
       }
     }
@@ -69,8 +70,8 @@ extension InitializeShareGroupStateRequest: ShareStateMessage {
 
   init(group: String, _ items: [ShareStateItem]) {
     func entry(_ index: Int32, _ request: ShareStateRequest) -> PartitionData {
-      guard case .initialize(let epoch, let start, let deliveries) = request else { preconditionFailure("mixed requests") }
-      return PartitionData(partition: index, stateEpoch: epoch, startOffset: start.rawValue, deliveries: deliveries)
+      guard case .initialize(let epoch, let start, let deliveries, let isNew) = request else { preconditionFailure("mixed requests") }
+      return PartitionData(partition: index, stateEpoch: epoch, startOffset: start.rawValue, deliveries: deliveries, hasNewEpoch: isNew)
     }
     self.init(groupId: group, topics: nestByTopic(items, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
   }
@@ -89,14 +90,21 @@ extension InitializeShareGroupStateRequest: ShareStateMessage {
 
 extension ReadShareGroupStateRequest: ShareStateMessage {
   var items: [ShareStateItem] {
-    self.topics.flatMap { topic in topic.partitions.map { (.init(topic.topicId, index: $0.partition), .read(LeaderEpoch($0.leaderEpoch))) }
+    self.topics.flatMap { topic in
+      topic.partitions.map { each in
+        let starts: [LogLoss.EpochStart] = each.epochStarts.map { .init(LeaderEpoch($0.epoch), at: Offset($0.startOffset)) }
+        let loss: LogLoss? = each.lossEpoch < 0 ? nil : LogLoss(in: LeaderEpoch(each.lossEpoch), epochs: starts)
+        return (TopicIDPartition(topic.topicId, index: each.partition), .read(LeaderEpoch(each.leaderEpoch), after: loss))
+      }
     }
   }
 
   init(group: String, _ items: [ShareStateItem]) {
     func entry(_ index: Int32, _ request: ShareStateRequest) -> PartitionData {
-      guard case .read(let epoch) = request else { preconditionFailure("mixed requests") }
-      return PartitionData(partition: index, leaderEpoch: epoch.rawValue)
+      guard case .read(let epoch, let loss) = request else { preconditionFailure("mixed requests") }
+      return PartitionData(
+        partition: index, leaderEpoch: epoch.rawValue, lossEpoch: loss?.epoch.rawValue ?? -1,
+        epochStarts: loss?.starts.map { .init(epoch: $0.epoch.rawValue, startOffset: $0.offset.rawValue) } ?? [])
     }
     self.init(groupId: group, topics: nestByTopic(items, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
   }
@@ -159,11 +167,16 @@ extension WriteShareGroupStateRequest: ShareStateMessage {
 
 extension DeleteShareGroupStateRequest: ShareStateMessage {
   var items: [ShareStateItem] {
-    self.topics.flatMap { topic in topic.partitions.map { (.init(topic.topicId, index: $0.partition), .delete) } }
+    self.topics.flatMap { topic in
+      topic.partitions.map { (.init(topic.topicId, index: $0.partition), .delete(throughEpoch: $0.groupEpoch)) }
+    }
   }
 
   init(group: String, _ items: [ShareStateItem]) {
-    func entry(_ index: Int32, _: ShareStateRequest) -> PartitionData { PartitionData(partition: index) }
+    func entry(_ index: Int32, _ request: ShareStateRequest) -> PartitionData {
+      guard case .delete(let epoch) = request else { preconditionFailure("mixed requests") }
+      return PartitionData(partition: index, groupEpoch: epoch)
+    }
     self.init(groupId: group, topics: nestByTopic(items, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
   }
 

@@ -1,0 +1,152 @@
+"""A share group neither repeats nor skips records when a request or a config is late, or a partition uses offsets again."""
+
+import socket
+import threading
+
+import pytest
+from confluent_kafka import AcknowledgeType, ShareConsumer
+
+import single_requests as requests
+from changing_cluster import NEW, OLD, happens_within
+from Harness.frame_relay import FrameRelay, frames
+from single_requests import TOPIC, Transaction
+
+GROUP = "workers"
+INITIALIZE_STATE, DELETE_STATE = 83, 86
+
+
+@pytest.fixture
+def cluster(brokers):
+    return brokers(3, {"share.coordinator.state.topic.num.partitions": 1})
+
+
+def place_coordinators(cluster):
+    """Broker 3 coordinates the group, and broker 2 its state."""
+    for name, replicas in (("__consumer_offsets", [3, 2, 1]), ("__share_group_state", [2, 3, 1])):
+        assert requests.create_topic(cluster.informed, replicas, name=name)[0] is None
+    cluster.wait_for_metadata()
+
+
+def reset(cluster, *to):
+    cluster.apus("group", "reset-offsets", GROUP, "--share", "--topic", TOPIC, *(to or ["--to-earliest"]))
+
+
+def work(cluster, count, kind=AcknowledgeType.ACCEPT, seconds=45):
+    """The records that a new worker gets, until it has `count`."""
+    received = []
+    config = {"bootstrap.servers": cluster.bootstrap, "group.id": GROUP, "share.acknowledgement.mode": "explicit"}
+    with ShareConsumer(config) as worker:
+
+        def has_enough():
+            for each in worker.poll(0.2):
+                received.append(f"{each.key().decode()}:{each.value().decode()}")
+                worker.acknowledge(each, kind)
+            worker.commit_sync()
+            return len(received) >= count
+
+        worker.subscribe([TOPIC])
+        happens_within(seconds, has_enough)
+    return received
+
+
+class LateRequest(FrameRelay):
+    """In front of the share coordinator. It keeps the first request of one API, and closes that connection."""
+
+    def __init__(self, cluster, api_key):
+        super().__init__(cluster.nodes[2].address, -1, bytes)
+        self.kept_key, self.kept, self.lock = api_key, None, threading.Lock()
+        cluster.stop(2)
+        cluster.nodes[2].settings["advertised.listeners"] = f"PLAINTEXT://{self.address}"
+        cluster.restart(2)
+
+    def pass_on(self, request):
+        with self.lock:
+            if self.kept or int.from_bytes(request[4:6]) != self.kept_key:
+                return request
+            self.kept = request
+        # A broker closes a connection on a negative size.
+        return b"\xff\xff\xff\xff"
+
+    def deliver(self):
+        host, port = self.broker.rsplit(":", 1)
+        with socket.create_connection((host, int(port))) as broker:
+            broker.sendall(self.kept)
+            assert next(frames(broker))
+
+
+def start_with_late(cluster, request, api_key):
+    relay = LateRequest(cluster, api_key)
+    request.addfinalizer(relay.server_close)
+    place_coordinators(cluster)
+    cluster.create_topic([1, 2, 3])
+    return relay
+
+
+def test_a_late_copy_of_a_reset(cluster, request):
+    relay = start_with_late(cluster, request, INITIALIZE_STATE)
+    reset(cluster, "--to-offset", 10)
+    assert work(cluster, 90) == OLD[10:]
+    relay.deliver()
+    cluster.write(NEW)
+    assert work(cluster, len(NEW)) == NEW
+
+
+def test_a_late_copy_of_a_deletion(cluster, request):
+    relay = start_with_late(cluster, request, DELETE_STATE)
+    reset(cluster)
+    cluster.apus("group", "delete", GROUP)
+    reset(cluster)
+    assert work(cluster, len(OLD)) == OLD
+    relay.deliver()
+    cluster.write(NEW)
+    assert work(cluster, len(NEW)) == NEW
+
+
+def configure_beside_a_late_leader(cluster, *settings):
+    """The leader's metadata arrives while the test's worker runs."""
+    reset(cluster)
+    cluster.wait_for_metadata()
+    cluster.delay_metadata(1)
+    cluster.apus("group", "config", GROUP, *(f"--set={each}" for each in settings))
+    cluster.wait_for_heartbeats(1)
+    threading.Timer(3, cluster.relay.set_late, [[]]).start()
+
+
+def test_a_late_isolation_level(cluster):
+    place_coordinators(cluster)
+    cluster.create_topic([1, 2, 3], records=[])
+    transaction = Transaction(cluster)
+    transaction.write(["aborted:value"])
+    transaction.end(commit=False)
+    cluster.write(NEW)
+    cluster.expect_records(NEW, "--read-committed")
+    configure_beside_a_late_leader(cluster, "share.isolation.level=read_committed")
+    assert work(cluster, len(NEW)) == NEW
+
+
+def test_a_late_dead_letter_topic(cluster):
+    place_coordinators(cluster)
+    cluster.create_topic([1, 2, 3], records=NEW)
+    cluster.apus("topic", "create", "dlq.orders", "--config", "errors.deadletterqueue.group.enable=true")
+    configure_beside_a_late_leader(cluster, "errors.deadletterqueue.topic.name=dlq.orders")
+    assert work(cluster, len(NEW), AcknowledgeType.REJECT) == NEW
+    cluster.wait_for(lambda: len(cluster.read("dlq.orders", "--format", "%o\n").split()) >= len(NEW), "the dead letters")
+
+
+@pytest.mark.parametrize("is_reset", [False, True], ids=["continued", "reset afterwards"])
+def test_offsets_that_a_power_loss_frees(cluster, is_reset):
+    place_coordinators(cluster)
+    later = [f"later-{number}:value" for number in range(8)]
+    cluster.create_topic([1], {"flush.policy": "os", "flush.messages": len(OLD)})
+    cluster.wait_for_syncs(1)
+    cluster.write(NEW)
+    reset(cluster)
+    assert work(cluster, len(OLD + NEW)) == OLD + NEW
+    cluster.lose_power(1)
+    cluster.restart(1)
+    cluster.write(later)
+    if is_reset:
+        cluster.wait_for_metadata()
+        reset(cluster, "--to-offset", len(OLD) + 6)
+    expected = later[6:] if is_reset else later
+    assert work(cluster, len(expected), seconds=20) == expected

@@ -1,9 +1,11 @@
-"""Deleted records stay deleted when one replica's disk forgets the log start offset."""
+"""Deleted records stay deleted when one replica forgets the log start offset, or has not heard of it."""
 
 import pytest
+from kafka.protocol.consumer import FetchRequest
 
 import single_requests as requests
 from changing_cluster import OLD
+from single_requests import TOPIC
 
 
 @pytest.mark.parametrize("damage", ["deleted", "emptied"])
@@ -30,3 +32,24 @@ def test_a_restored_leader_beside_a_suspect(brokers, deleted):
     cluster.restart(2, 1)
     cluster.wait_for_isr(1, 2)
     cluster.expect_records(OLD[deleted:])
+
+
+def fetch_error(node):
+    """For a consumer that reads from a follower."""
+    partition = FetchRequest.FetchTopic.FetchPartition(partition=0, current_leader_epoch=-1, fetch_offset=0, partition_max_bytes=1 << 20)
+    topics = [FetchRequest.FetchTopic(topic=TOPIC, partitions=[partition])]
+    request = FetchRequest[11](replica_id=-1, max_bytes=1 << 20, session_id=0, session_epoch=-1, topics=topics, rack_id="")
+    return requests.error(requests.call(node, request).responses[0].partitions[0].error_code)
+
+
+def test_a_follower_that_was_down_serves_no_consumer(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2, 3], {"min.insync.replicas": 2})
+    assert fetch_error(cluster.nodes[3]) is None
+    cluster.stop(3)
+    assert requests.delete_records(cluster.nodes[1], 50) is None
+    cluster.pause(1)
+    cluster.restart(3)
+    assert fetch_error(cluster.nodes[3]) == "NOT_LEADER_OR_FOLLOWER"
+    cluster.resume(1)
+    cluster.wait_for(lambda: fetch_error(cluster.nodes[3]) == "OFFSET_OUT_OF_RANGE", "the follower serves its new start")

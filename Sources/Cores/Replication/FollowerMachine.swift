@@ -243,12 +243,14 @@ public struct FollowerMachine: Sendable {
   public var checkpointedHighWatermark: Offset { self.log.highWatermark }
 
   /// Why a consumer's fetch at `offset` is not served here (KIP-392). A replica behind the leader does not know what is committed beyond
-  /// its own watermark; the consumer asks again, or asks the leader.
-  public func refusal(ofConsumerAt offset: Offset, currentLeaderEpoch: LeaderEpoch) -> ErrorCode? {
+  /// its own watermark; the consumer asks again, or asks the leader. DeleteRecords may not have waited for a replica that is out of the
+  /// ISR, and one without a lease cannot know whether it is.
+  public func refusal(ofConsumerAt offset: Offset, currentLeaderEpoch: LeaderEpoch, hasLease: Bool = true) -> ErrorCode? {
     if self.phase == .idle || self.phase == .failed { return self.phase == .failed ? .kafkaStorageError : .notLeaderOrFollower }
     if currentLeaderEpoch != .unknown, currentLeaderEpoch != self.epoch {
       return currentLeaderEpoch < self.epoch ? .fencedLeaderEpoch : .unknownLeaderEpoch
     }
+    guard self.isInSync, hasLease else { return .notLeaderOrFollower }
     if offset < self.log.logStartOffset || offset > self.log.logEndOffset { return .offsetOutOfRange }
     return offset > self.log.highWatermark ? .offsetNotAvailable : nil
   }

@@ -75,6 +75,10 @@ extension LeaderMachine {
     let lost = self.pending == nil ? [] : self.followers.filter { $0.isInSync && !$0.isProposed }.map { $0.node }
     self.dropProposal()
     if registration.assignedReplicas != self.assignedReplicas {
+      // The replicas that a new one replaces may have had these records on disk for long.
+      if !registration.assignedReplicas.allSatisfy(self.assignedReplicas.contains) {
+        self.fsyncEnd = max(self.fsyncEnd, self.log.highWatermark)
+      }
       self.assignedReplicas = registration.assignedReplicas
       // Who is a replica no more has to hear of it.
       for index in self.followers.indices where !registration.assignedReplicas.contains(self.followers[index].node) {

@@ -163,7 +163,7 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
   var eligibleReplicas: [NodeID]
   /// A deletion up to here may have been acknowledged, so a replica joins the ISR only with this log start offset.
   var deletedEnd: Offset
-  /// Where the committed records ended when `flush.policy=fsync` last stopped to apply.
+  /// Where the committed records ended when `flush.policy=fsync` last stopped to apply, or a replica was last added.
   var fsyncEnd: Offset = .zero
   public internal(set) var compactedEnd: Offset = .zero
   /// Where the last acknowledged transaction marker ends. Its coordinator sends it no more.

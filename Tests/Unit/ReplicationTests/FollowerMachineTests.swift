@@ -404,10 +404,13 @@ struct FollowerMachineTests {
   @Test("Consumers read up to its watermark; beyond it, it does not know (KIP-392)")
   func consumers() {
     var follower = FollowerHarness(end: 20, watermark: 12, start: 4, lastEpoch: 5)
-    _ = follower.follow()
-    func refusal(_ offset: Int64, _ epoch: Int32 = -1) -> ErrorCode? {
-      follower.machine.refusal(ofConsumerAt: Offset(offset), currentLeaderEpoch: LeaderEpoch(epoch))
+    _ = follower.follow(version: 9)
+    func refusal(_ offset: Int64, _ epoch: Int32 = -1, hasLease: Bool = true) -> ErrorCode? {
+      follower.machine.refusal(ofConsumerAt: Offset(offset), currentLeaderEpoch: LeaderEpoch(epoch), hasLease: hasLease)
     }
+    #expect(refusal(4) == .notLeaderOrFollower, "it is not in the ISR")
+    _ = follower.follow(inSync: [1, follower.machine.node.rawValue])
+    #expect(refusal(4, hasLease: false) == .notLeaderOrFollower)
     #expect([refusal(4), refusal(12), refusal(12, 5)] == [nil, nil, nil])
     #expect(
       [refusal(13), refusal(20), refusal(21), refusal(3)] == [

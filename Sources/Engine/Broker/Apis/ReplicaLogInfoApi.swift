@@ -55,7 +55,9 @@ final class ReplicaLogInfoApi: Sendable {
         currentLeaderEpoch: catalog.image.topic(topic)?[PartitionID(id)]?.leaderEpoch.rawValue ?? -1, logEndOffset: info.end.rawValue,
         errorCode: .none, highWatermark: info.highWatermark.rawValue, committedLeaderEpoch: info.committedEpoch.rawValue,
         epochEnds: info.epochEnds.map { .init(epoch: $0.epoch.rawValue, endOffset: $0.endOffset.rawValue) },
-        logStartOffset: partition.state.withLock { $0.log.logStartOffset.rawValue }, isSyncing: syncs && Self.sync(partition))
+        // A start that is not stored yet would not outlast a crash after the election.
+        logStartOffset: partition.state.withLock { min($0.log.logStartOffset, $0.logStart.stored).rawValue },
+        isSyncing: syncs && Self.sync(partition))
     }
   }
 

@@ -122,7 +122,8 @@ struct PartitionReader: Sendable {
   /// Why a consumer's fetch is not served here: a follower serves those that may go to one (KIP-392). `inout` avoids a copy of the state.
   private func refusal(of interest: FetchInterest, for consumer: FetchingConsumer, _ state: inout Partition.State) -> ErrorCode? {
     if let follower = state.replica.follower, consumer.mayReadFollower, !self.environment.makes(.servesWhenDeposed) {
-      return follower.refusal(ofConsumerAt: interest.fetchOffset, currentLeaderEpoch: interest.currentLeaderEpoch)
+      let hasLease: Bool = self.partition.surroundings.lease.current.isLive(at: self.environment.now())
+      return follower.refusal(ofConsumerAt: interest.fetchOffset, currentLeaderEpoch: interest.currentLeaderEpoch, hasLease: hasLease)
     }
     if let refusal = self.refusal(ofEpoch: interest.currentLeaderEpoch, &state) { return refusal.code }
     // A successor may have these records, and the consumer would give up its position for an offset that is out of range.

@@ -149,3 +149,31 @@ def test_a_late_leader_withdraws_uploads_that_the_followers_rely_on_again(cluste
     cluster.wait_for_isr(2)
     assert any(cluster.store.rglob(f"{10:020}*"))
     cluster.expect_records(FIRST)
+
+
+def test_an_abandoned_retention_deletes_nothing_at_the_next_start(cluster, tmp_path):
+    gate = tmp_path / "gate"
+    cluster.stop(1)
+    cluster.nodes[1].environment["SLOW_SUMMARY_FILE"] = str(gate)
+    cluster.restart(1)
+    cluster.reassign(1)
+    cluster.wait_for_isr(1)
+    cluster.alter("local.retention.bytes", 5_000)
+    write_singly(cluster, FIRST)
+    cluster.wait_for(lambda: local_start(cluster, 1) >= 26, "local retention")
+    alter(cluster, OFF)
+    cluster.wait_for(lambda: not any(cluster.store.rglob("*.log*")), "the objects are deleted")
+    cluster.write(["last:value"])
+    summary = cluster.nodes[1].data / f"{TOPIC}-0/apus-remote-log"
+    before = summary.read_bytes()
+
+    gate.touch()
+    cluster.alter("retention.ms", 1)
+    cluster.wait_for(lambda: local_start(cluster, 1) < int(cluster.segments(1)[-1].stem) == len(FIRST) + 1, "retention rolls the log")
+    cluster.alter("retention.ms", -1)
+    gate.unlink()
+    cluster.wait_for(lambda: summary.read_bytes() != before, "retention has prepared the deletion")
+    cluster.stop(1)
+    cluster.restart(1)
+    cluster.expect_records([*FIRST[local_start(cluster, 1):], "last:value"])
+    assert local_start(cluster, 1) <= len(FIRST)

@@ -253,3 +253,26 @@ def test_the_leader_has_lost_its_high_watermark(brokers):
     cluster.wait_for_isr(2, 3)
     cluster.stop(2)
     cluster.expect_records(OLD + NEW, "--read-committed")
+
+
+def test_a_new_copy_loses_its_checkpoint_of_removed_tombstones(brokers):
+    cluster = brokers(4)
+    cluster.create_topic([1, 3], COMPACTED, records=[*OLD, "deleted:value"])
+    transaction = Transaction(cluster)
+    transaction.write(["aborted:value"])
+    cluster.stop(3)
+    cluster.reassign(1)
+    delete_and_abort(cluster, transaction)
+    # Broker 2 does not compact its copy itself.
+    cluster.alter("min.compaction.lag.ms", HOUR_MS)
+    cluster.reassign(2)
+    cluster.wait_for_isr(2)
+    cluster.stop(2)
+    (cluster.nodes[2].data / "apus-tombstone-offset-checkpoint").write_bytes(bytes(20))
+    cluster.restart(2)
+    cluster.wait_for_leader()
+    cluster.reassign(2, 3)
+    cluster.restart(3)
+    cluster.wait_for_isr(2, 3)
+    cluster.stop(2)
+    cluster.expect_records(OLD + NEW, "--read-committed")

@@ -112,6 +112,8 @@ public enum LogDirectoryFile {
   public static let gapsEnds = "gap-offset-checkpoint"
   /// Not Kafka's: the logs that were compacted, and below which offset tombstones or transaction markers were removed from each.
   public static let removedTombstones: String = "apus-tombstone-offset-checkpoint"
+  /// Not Kafka's: a copy of `removedTombstones`.
+  public static let tombstonesCopy: String = "apus-tombstone-offsets"
   /// Not Kafka's: the topics that `synced` does not cover, one ID per line.
   public static let unsyncedTopics: String = "apus-unsynced-topics"
   /// Not one of Kafka's: the broker epoch since which no record counted as written before it was synced.

@@ -47,28 +47,31 @@ final class CheckpointStore: Sendable {
   private let disk: any DiskPort
   private let directory: String
   private let names: DirectoryNames
-  private let startCopy: LogStartCopy
+  private let startCopy: CheckpointCopy
+  private let tombstonesCopy: CheckpointCopy
   private let tables: Mutex<Tables>
   /// Held while files are written, so that an older table never replaces a younger.
   private let writing = Mutex<Void>(())
 
-  /// - Parameter isCopyCurrent: see `LogStartCopy.read`.
+  /// - Parameter isCopyCurrent: see `CheckpointCopy.read`.
   init(
     disk: any DiskPort, names: DirectoryNames, isInDoubt: Bool, isCopyCurrent: Bool, notices: inout [StorageNotice]
   ) throws(StorageError) {
     let directory = names.path
     (self.disk, self.directory, self.names) = (disk, directory, names)
-    let startCopy: LogStartCopy = .init(in: names, on: disk)
-    self.startCopy = startCopy
+    self.startCopy = CheckpointCopy(named: LogDirectoryFile.logStartCopy, in: names, on: disk)
+    self.tombstonesCopy = CheckpointCopy(named: LogDirectoryFile.tombstonesCopy, in: names, on: disk)
+    let copiedStarts: [TopicPartition: Offset]? = try self.startCopy.read(isCurrent: isCopyCurrent)
+    let copiedTombstones: [TopicPartition: Offset]? = try self.tombstonesCopy.read(isCurrent: isCopyCurrent)
     var tables = Tables(isInDoubt: isInDoubt)
     tables.recoveryPoints = try Self.read(LogDirectoryFile.recoveryPoints, disk, directory, &notices)
-    let copiedStarts: [TopicPartition: Offset]? = try onDisk { () throws(DiskError) in try startCopy.read(isCurrent: isCopyCurrent) }
     tables.logStartOffsets = try Self.read(LogDirectoryFile.logStartOffsets, disk, directory, &notices, copy: copiedStarts)
     if tables.logStartOffsets.offsets != copiedStarts ?? [:] { tables.logStartOffsets.isChanged = true }
     tables.highWatermarks = try Self.read(LogDirectoryFile.highWatermarks, disk, directory, &notices)
     tables.compactedEnds = try Self.read(LogDirectoryFile.compactedEnds, disk, directory, &notices)
     tables.gapsEnds = try Self.read(LogDirectoryFile.gapsEnds, disk, directory, &notices)
-    tables.removedTombstones = try Self.read(LogDirectoryFile.removedTombstones, disk, directory, &notices)
+    tables.removedTombstones = try Self.read(LogDirectoryFile.removedTombstones, disk, directory, &notices, copy: copiedTombstones)
+    if tables.removedTombstones.offsets != copiedTombstones ?? [:] { tables.removedTombstones.isChanged = true }
     tables.mayMissGaps = tables.recoveryPoints.isChanged || tables.compactedEnds.isChanged || tables.gapsEnds.isChanged
     let gapsFile = try onDisk { () throws(DiskError) in try disk.kind(of: directory + "/" + LogDirectoryFile.gapsEnds) }
     let pointsFile: String = directory + "/" + LogDirectoryFile.recoveryPoints
@@ -347,7 +350,10 @@ final class CheckpointStore: Sendable {
           if let marks { try self.write(marks, LogDirectoryFile.highWatermarks) }
           if let compacted { try self.write(compacted, LogDirectoryFile.compactedEnds) }
           if let gaps { try self.write(gaps, LogDirectoryFile.gapsEnds) }
-          if let tombstones { try self.write(tombstones, LogDirectoryFile.removedTombstones) }
+          if let tombstones {
+            try self.write(tombstones, LogDirectoryFile.removedTombstones)
+            try self.tombstonesCopy.write(tombstones)
+          }
           if [recovery, starts, marks, compacted, gaps, tombstones].contains(where: { $0 != nil }) { try self.names.sync() }
         } catch {
           self.tables.withLock { tables in

@@ -82,6 +82,8 @@ extension PartitionLog {
       }
     }
     let base: Offset = self.segments.baseOffset
+    // Retention writes such a summary before it deletes, and is abandoned if its config changes meanwhile.
+    if summary.startOffset == summary.endOffset { summary.startOffset = min(summary.startOffset, base) }
     var epochs: LeaderEpochCache = summary.epochs
     for entry in storedEpochs.entries where entry.startOffset >= summary.endOffset {
       epochs.assign(entry.epoch, startOffset: entry.startOffset)

@@ -166,11 +166,12 @@ struct LogProducers: Sendable {
     if self.store.makes(.forgetsProducers) { return ProducerTable(endOffset: segments.endOffset) }
     var table = try self.storedTable(upTo: segments.endOffset, of: &segments)
     let replayed = segments.index(for: table.endOffset)..<segments.count
+    let known: [AbortedTransaction] = (try? segments.abortedTransactions(from: table.endOffset, upTo: segments.endOffset)) ?? []
     // The earlier entries were synced before the snapshot was written.
     for index in replayed { try self.cutTransactionIndex(of: index, to: table.endOffset, in: &segments) }
     self.recentEnds = []
     self.incompleteFrom = nil
-    for end in try self.replay(replayed, of: &segments, into: &table, passesDamage: true) { self.note(end, &segments) }
+    for end in try self.replay(replayed, of: &segments, into: &table, passesDamage: true, known: known) { self.note(end, &segments) }
     table.advance(to: segments.endOffset)
     return table
   }
@@ -185,10 +186,14 @@ struct LogProducers: Sendable {
   /// Takes the batches from the table's end on into it, up to the end of the last of the segments. Returns the transactions that ended.
   ///
   /// - Parameter passesDamage: skips what cannot be read, and remembers that in `incompleteFrom`.
+  /// - Parameter known: from the transaction indexes, in the order of their markers. One whose marker is skipped stays aborted. Otherwise
+  ///   the producer's next marker would commit its records.
   private mutating func replay(
-    _ indices: Range<Int>, of segments: inout LocalSegments, into table: inout ProducerTable, passesDamage: Bool = false
+    _ indices: Range<Int>, of segments: inout LocalSegments, into table: inout ProducerTable, passesDamage: Bool = false,
+    known: [AbortedTransaction] = []
   ) throws(StorageError) -> [ReplayedEnd] {
     var ends: [ReplayedEnd] = []
+    var known: ArraySlice<AbortedTransaction> = known[...]
     let start = table.endOffset
     for index in indices where segments[index].byteCount > 0 {
       var position: Int64 = 0
@@ -201,13 +206,34 @@ struct LogProducers: Sendable {
       var batches = try SurvivingBatches(of: segments[index], from: position, passesDamage: passesDamage)
       while let (header, place) = try segments.next(&batches, in: index) {
         if header.nextOffset <= start { continue }
+        if batches.hasPassedDamage { ends += Self.abortSkipped(&known, below: header.baseOffset, in: &table, segment: index) }
         let isMarker = header.attributes.isControl && !self.store.makes(.forgetsMarkers)
         let end = isMarker ? TransactionEnd(header, batch: try segments[index].batch(header, at: place)) : nil
         if let ended = table.record(ProducerBatch(header, end: end), at: segments[index].lastTouched) {
           ends.append(ReplayedEnd(transaction: ended, segment: index, firstOpenTransactionOffset: table.firstOpenTransactionOffset))
         }
       }
-      if batches.hasPassedDamage { self.incompleteFrom = self.incompleteFrom ?? segments[index].baseOffset }
+      guard batches.hasPassedDamage else { continue }
+      self.incompleteFrom = self.incompleteFrom ?? segments[index].baseOffset
+      ends += Self.abortSkipped(&known, below: segments.endOffset(of: index), in: &table, segment: index)
+    }
+    return ends
+  }
+
+  /// Ends those of `known` whose markers lie between the table's end and `offset`.
+  private static func abortSkipped(
+    _ known: inout ArraySlice<AbortedTransaction>, below offset: Offset, in table: inout ProducerTable, segment: Int
+  ) -> [ReplayedEnd] {
+    var ends: [ReplayedEnd] = []
+    while let aborted = known.first, aborted.lastOffset < offset {
+      known.removeFirst()
+      guard aborted.lastOffset >= table.endOffset, let producer = table[aborted.producerID] else { continue }
+      let marker: ProducerBatch = .init(
+        producerID: producer.producerID, epoch: producer.epoch, baseSequence: -1, lastSequence: -1, baseOffset: aborted.lastOffset,
+        lastOffset: aborted.lastOffset, maxTimestamp: producer.lastTimestamp, isTransactional: true, isControl: true,
+        end: TransactionEnd(isCommitted: false, coordinatorEpoch: producer.coordinatorEpoch))
+      guard producer.transactionFirstOffset == aborted.firstOffset, let ended = table.record(marker) else { continue }
+      ends.append(ReplayedEnd(transaction: ended, segment: segment, firstOpenTransactionOffset: table.firstOpenTransactionOffset))
     }
     return ends
   }

@@ -5,7 +5,7 @@ import Storage
 import Testing
 import VirtualWorld
 
-@Suite struct LogStartCopyTests {
+@Suite struct CheckpointCopyTests {
   private static let checkpoint = "/data/" + LogDirectoryFile.logStartOffsets
   private static let copy = "/data/" + LogDirectoryFile.logStartCopy
 

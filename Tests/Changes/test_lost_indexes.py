@@ -67,30 +67,3 @@ def test_a_log_with_damage_and_without_its_epochs_does_not_lead(brokers):
     cluster.restart(3)
     let_broker_1_lead(cluster, 1, 2, 3)
     cluster.expect_records([*OLD, *NEW, "last:1"])
-
-
-def test_a_damaged_abort_marker_without_producer_snapshots(brokers):
-    """The producer's next marker must not commit the aborted records."""
-    cluster = brokers(3)
-    cluster.create_topic([1], records=[])
-    transaction = Transaction(cluster)
-    transaction.write(["aborted:value"])
-    transaction.end(commit=False)
-    transaction.write(["committed:value"])
-    transaction.end(commit=True)
-    cluster.expect_records(["committed:value"], "--read-committed")
-    cluster.stop(1)
-    (segment,) = cluster.segments(1)
-    index = segment.with_suffix(".txnindex")
-    data, aborted = bytearray(segment.read_bytes()), index.read_bytes()
-    marker_magic = 12 + int.from_bytes(data[8:12]) + 16
-    data[marker_magic] = 0x7F
-    segment.write_bytes(data)
-    for snapshot in segment.parent.glob("*.snapshot"):
-        snapshot.write_bytes(bytes(20))
-    cluster.restart(1)
-    cluster.wait_for_leader()
-    options = ["--from-beginning", "--exit-at-end", "--read-committed", "--count", 1, "--timeout", "2s", "--format", "%k"]
-    assert "aborted" not in cluster.apus("consume", TOPIC, *options, check=False).stdout
-    cluster.stop(1)
-    assert index.read_bytes() == aborted

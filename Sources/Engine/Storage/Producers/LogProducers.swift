@@ -186,14 +186,18 @@ struct LogProducers: Sendable {
   /// Takes the batches from the table's end on into it, up to the end of the last of the segments. Returns the transactions that ended.
   ///
   /// - Parameter passesDamage: skips what cannot be read, and remembers that in `incompleteFrom`.
-  /// - Parameter known: from the transaction indexes, in the order of their markers. One whose marker is skipped stays aborted. Otherwise
-  ///   the producer's next marker would commit its records.
+  /// - Parameter known: from the transaction indexes, in the order of their markers. After damage they count instead of the batches.
   private mutating func replay(
     _ indices: Range<Int>, of segments: inout LocalSegments, into table: inout ProducerTable, passesDamage: Bool = false,
     known: [AbortedTransaction] = []
   ) throws(StorageError) -> [ReplayedEnd] {
     var ends: [ReplayedEnd] = []
-    var known: ArraySlice<AbortedTransaction> = known[...]
+    var aborts: ArraySlice<AbortedTransaction> = known[...]
+    func takeAborts(below offset: Offset) -> ArraySlice<AbortedTransaction> {
+      let taken: ArraySlice<AbortedTransaction> = aborts.prefix { $0.lastOffset < offset }
+      aborts = aborts.dropFirst(taken.count)
+      return taken
+    }
     let start = table.endOffset
     for index in indices where segments[index].byteCount > 0 {
       var position: Int64 = 0
@@ -204,38 +208,49 @@ struct LogProducers: Sendable {
         }
       }
       var batches = try SurvivingBatches(of: segments[index], from: position, passesDamage: passesDamage)
+      var isDamaged: Bool = false
       while let (header, place) = try segments.next(&batches, in: index) {
         if header.nextOffset <= start { continue }
-        if batches.hasPassedDamage { ends += Self.abortSkipped(&known, below: header.baseOffset, in: &table, segment: index) }
-        let isMarker = header.attributes.isControl && !self.store.makes(.forgetsMarkers)
-        let end = isMarker ? TransactionEnd(header, batch: try segments[index].batch(header, at: place)) : nil
-        if let ended = table.record(ProducerBatch(header, end: end), at: segments[index].lastTouched) {
+        // One flipped bit can turn a commit into an abort. Logs without transactions are spared the reading.
+        let decides: Bool = header.attributes.isControl || header.attributes.isTransactional || !known.isEmpty
+        let batch: ByteBuffer? = decides ? try segments[index].batch(header, at: place) : nil
+        guard batch?.withUnsafeReadableBytes({ BatchChecksum.matches(header, $0) }) ?? true else {
+          guard passesDamage else { throw .corrupt(path: segments[index].log.path, position: place, reason: "the checksum does not match") }
+          isDamaged = true
+          continue
+        }
+        let hasPassedDamage: Bool = isDamaged || batches.hasPassedDamage || self.incompleteFrom != nil
+        for aborted in takeAborts(below: header.baseOffset) where hasPassedDamage {
+          ends.append(Self.restore(aborted, in: &table, segment: index))
+        }
+        let end = self.store.makes(.forgetsMarkers) ? nil : batch.flatMap { TransactionEnd(header, batch: $0) }
+        let ended: EndedTransaction? = table.record(ProducerBatch(header, end: end), at: segments[index].lastTouched)
+        for aborted in takeAborts(below: header.nextOffset) where hasPassedDamage {
+          ends.append(Self.restore(aborted, in: &table, segment: index))
+        }
+        if let ended, ends.last?.transaction.lastOffset != ended.lastOffset {
           ends.append(ReplayedEnd(transaction: ended, segment: index, firstOpenTransactionOffset: table.firstOpenTransactionOffset))
         }
       }
-      guard batches.hasPassedDamage else { continue }
+      guard isDamaged || batches.hasPassedDamage else { continue }
       self.incompleteFrom = self.incompleteFrom ?? segments[index].baseOffset
-      ends += Self.abortSkipped(&known, below: segments.endOffset(of: index), in: &table, segment: index)
+      for aborted in takeAborts(below: segments.endOffset(of: index)) { ends.append(Self.restore(aborted, in: &table, segment: index)) }
     }
     return ends
   }
 
-  /// Ends those of `known` whose markers lie between the table's end and `offset`.
-  private static func abortSkipped(
-    _ known: inout ArraySlice<AbortedTransaction>, below offset: Offset, in table: inout ProducerTable, segment: Int
-  ) -> [ReplayedEnd] {
-    var ends: [ReplayedEnd] = []
-    while let aborted = known.first, aborted.lastOffset < offset {
-      known.removeFirst()
-      guard aborted.lastOffset >= table.endOffset, let producer = table[aborted.producerID] else { continue }
-      let marker: ProducerBatch = .init(
-        producerID: producer.producerID, epoch: producer.epoch, baseSequence: -1, lastSequence: -1, baseOffset: aborted.lastOffset,
-        lastOffset: aborted.lastOffset, maxTimestamp: producer.lastTimestamp, isTransactional: true, isControl: true,
-        end: TransactionEnd(isCommitted: false, coordinatorEpoch: producer.coordinatorEpoch))
-      guard producer.transactionFirstOffset == aborted.firstOffset, let ended = table.record(marker) else { continue }
-      ends.append(ReplayedEnd(transaction: ended, segment: segment, firstOpenTransactionOffset: table.firstOpenTransactionOffset))
+  /// Ends a transaction as the index had it. Otherwise the producer's next marker would decide its outcome.
+  private static func restore(_ aborted: AbortedTransaction, in table: inout ProducerTable, segment: Int) -> ReplayedEnd {
+    if let producer = table[aborted.producerID], producer.transactionFirstOffset ?? aborted.lastOffset < aborted.lastOffset {
+      table.record(
+        ProducerBatch(
+          producerID: producer.producerID, epoch: producer.epoch, baseSequence: -1, lastSequence: -1, baseOffset: aborted.lastOffset,
+          lastOffset: aborted.lastOffset, maxTimestamp: producer.lastTimestamp, isTransactional: true, isControl: true,
+          end: TransactionEnd(isCommitted: false, coordinatorEpoch: producer.coordinatorEpoch)))
     }
-    return ends
+    let ended: EndedTransaction = .init(
+      producerID: aborted.producerID, firstOffset: aborted.firstOffset, lastOffset: aborted.lastOffset, isCommitted: false)
+    return ReplayedEnd(transaction: ended, segment: segment, firstOpenTransactionOffset: aborted.lastStableOffset)
   }
 
   /// Removes the transactions that ended at or after `offset` from a segment's index. Replaces the index first if it is damaged.

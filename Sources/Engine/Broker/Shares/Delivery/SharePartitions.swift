@@ -73,6 +73,8 @@ final class SharePartitions: Sendable {
       ApiError($0.code)
     }.get()
     guard let epoch = log.ledEpoch else { throw ApiError(.notLeaderOrFollower) }
+    // A partition gets its role before the metadata is published, which says whether the election lost records.
+    guard self.cache.catalog.image.partition(key.partition)?.leaderEpoch ?? .unknown >= epoch else { throw ApiError(.notLeaderOrFollower) }
     if let present = self.loaded(key) {
       if present.leaderEpoch >= epoch {
         if present.leaderEpoch == epoch { present.follow(log) }

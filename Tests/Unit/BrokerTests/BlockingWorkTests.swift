@@ -156,14 +156,14 @@ struct BlockingWorkTests {
   // MARK: - Followers
 
   /// Broker 1 has a record in each partition that the new leader 2 lacks. It truncates when the cluster runs next.
-  private func divergedCluster(partitions: Int32) throws -> TestCluster {
+  private func divergedCluster(partitions: Int32, inSync: [Int32] = [2]) throws -> TestCluster {
     let cluster = try TestCluster()
     try cluster.createTopic(partitions: Int(partitions), replicas: [1, 2])
     cluster.run(.milliseconds(50))
     for partition in 0..<partitions { try #require(try cluster.produce(["a"], partition: partition)?.errorCode == ErrorCode.none) }
     cluster.setDeaf(1, true)
     for partition in 0..<partitions {
-      try cluster.elect(2, inSync: [2], partition: partition)
+      try cluster.elect(2, inSync: inSync, partition: partition)
       try #require(try cluster.produce(["lost"], partition: partition, acks: 1)?.errorCode == ErrorCode.none)
       try #require(try cluster.produce(["b"], to: 2, partition: partition, acks: 1)?.errorCode == ErrorCode.none)
     }
@@ -184,7 +184,7 @@ struct BlockingWorkTests {
 
   @Test("A fetch during a truncation gets a retriable error at once")
   func fetchDuringTruncation() throws {
-    let cluster = try self.divergedCluster(partitions: 1)
+    let cluster = try self.divergedCluster(partitions: 1, inSync: [2, 1])
     let errors = Mutex<[ErrorCode?]>([])
     cluster.disk(1).probe.observe { [weak node = cluster[1]] call in
       guard call.isFollowerSync else { return }

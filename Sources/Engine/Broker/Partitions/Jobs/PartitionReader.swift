@@ -50,7 +50,8 @@ struct PartitionReader: Sendable {
       read.readableEnd = highWatermark
       read.lastStableOffset = state.role == .leader ? state.replica.leader.lastStableOffset : highWatermark
       read.logStartOffset = state.log.logStartOffset
-      if let rack = consumer.rack, state.role == .leader,
+      // Without a controller, the followers' leases have ended too, and they would send the consumer back.
+      if let rack = consumer.rack, state.role == .leader, self.partition.surroundings.lease.current.isLive(at: self.environment.now()),
         let replica = state.replica.leader.preferredReadReplica(
           rack: rack.name, leaderRack: rack.leader, fetchOffset: interest.fetchOffset, spread: rack.spread)
       {

@@ -103,3 +103,24 @@ def test_a_move_under_os_keeps_old_records_on_disk(brokers):
     cluster.lose_power(4)
     cluster.restart(3, 4)
     cluster.expect_records(OLD)
+
+
+def test_a_new_controller_does_not_know_the_minimum_of_a_broker_that_is_down(brokers):
+    cluster = brokers(4, racks="abcd")
+    cluster.turn_off_elr()
+    cluster.apus("broker", "config", "--default", "--delete", "min.insync.replicas")
+    cluster.stop(1, 3)
+    cluster.nodes[1].settings["min.insync.replicas"] = 2
+    cluster.restart(1)
+    cluster.create_topic([1], {"flush.policy": "os", "flush.messages": len(OLD)})
+    cluster.reassign(1, 2, 3)
+    cluster.wait_for_isr(1, 2)
+    cluster.write(NEW)
+    cluster.pause(1)
+    assert cluster.voter.stop() == 0
+    cluster.voter.start()
+    cluster.wait_for_heartbeats(2, 4)
+    assert requests.reassign(cluster.informed, None) == "INVALID_REPLICA_ASSIGNMENT"
+    cluster.lose_power(1)
+    cluster.restart(1)
+    cluster.expect_records(OLD + NEW)

@@ -34,12 +34,29 @@ def test_a_restored_leader_beside_a_suspect(brokers, deleted):
     cluster.expect_records(OLD[deleted:])
 
 
-def fetch_error(node):
-    """For a consumer that reads from a follower."""
+def test_a_lost_first_segment_does_not_pass_for_a_deletion(brokers):
+    cluster = brokers(4)
+    cluster.create_topic([1, 2, 3], {"segment.bytes": 4_096, "min.insync.replicas": 3})
+    cluster.close_segment()
+    cluster.kill(3, 2, 1)
+    first = cluster.segments(3)[0]
+    for file in [*first.parent.glob(f"{first.stem}.*"), *first.parent.glob("apus-*segment*")]:
+        file.unlink()
+    cluster.restart(3, 1)
+    cluster.restart(2)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.expect_records(OLD)
+
+
+def fetch(node, rack=""):
     partition = FetchRequest.FetchTopic.FetchPartition(partition=0, current_leader_epoch=-1, fetch_offset=0, partition_max_bytes=1 << 20)
     topics = [FetchRequest.FetchTopic(topic=TOPIC, partitions=[partition])]
-    request = FetchRequest[11](replica_id=-1, max_bytes=1 << 20, session_id=0, session_epoch=-1, topics=topics, rack_id="")
-    return requests.error(requests.call(node, request).responses[0].partitions[0].error_code)
+    request = FetchRequest[11](replica_id=-1, max_bytes=1 << 20, session_id=0, session_epoch=-1, topics=topics, rack_id=rack)
+    return requests.call(node, request).responses[0].partitions[0]
+
+
+def fetch_error(node):
+    return requests.error(fetch(node).error_code)
 
 
 def test_a_follower_that_was_down_serves_no_consumer(brokers):
@@ -53,3 +70,13 @@ def test_a_follower_that_was_down_serves_no_consumer(brokers):
     assert fetch_error(cluster.nodes[3]) == "NOT_LEADER_OR_FOLLOWER"
     cluster.resume(1)
     cluster.wait_for(lambda: fetch_error(cluster.nodes[3]) == "OFFSET_OUT_OF_RANGE", "the follower serves its new start")
+
+
+def test_the_leader_serves_other_racks_while_the_followers_have_no_lease(brokers):
+    selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+    cluster = brokers(2, {"broker.session.timeout.ms": 3_000, "replica.selector.class": selector}, racks="ab")
+    cluster.create_topic([1, 2])
+    cluster.wait_for(lambda: fetch(cluster.nodes[1], "b").preferred_read_replica == 2, "the leader names the follower")
+    cluster.voter.kill()
+    cluster.wait_for(lambda: fetch_error(cluster.nodes[2]) == "NOT_LEADER_OR_FOLLOWER", "the follower's lease ends")
+    cluster.wait_for(lambda: fetch(cluster.nodes[1], "b").records, "the leader serves the records")

@@ -261,6 +261,7 @@ extension ControllerDriver {
               highWatermark: Offset(info.highWatermark), committedEpoch: LeaderEpoch(info.committedLeaderEpoch))
             ends[partition]?.startOffset = Offset(info.logStartOffset)
             ends[partition]?.knownLeaderEpoch = LeaderEpoch(info.currentLeaderEpoch)
+            ends[partition]?.isStartInferred = info.isStartInferred
             ends[partition]?.isSyncing = info.isSyncing
             ends[partition]?.brokerEpoch = epoch
             for end in info.epochEnds.suffix(UncleanElections.epochEndsMax) {

@@ -25,6 +25,8 @@ extension PartitionLog {
 
   public func pathOfSegment(holding offset: Offset) -> String { self.segments[self.segments.index(for: offset)].log.path }
 
+  public var checkpointedLogStart: Offset { self.store.checkpoints.logStartOffset(of: self.topicPartition) }
+
   /// The checkpoint of a log that was never tiered can lack a start that follows from its first segment.
   public func checkpointLogStart() { self.store.checkpoints.setLogStartOffset(self.logStartOffset, of: self.topicPartition) }
 

@@ -1,3 +1,4 @@
+import ConfigCore
 import Model
 import Testing
 
@@ -13,6 +14,56 @@ import Testing
     var harness = MachineHarness()
     harness.commit(try #require(RecoveredMetadata.records(of: old.image)))
     return (harness, id)
+  }
+
+  private typealias Log = (epochs: KeyValuePairs<Int32, Int64>, start: Int64, committed: Int64)
+
+  /// The partition after brokers 1, 2 and 3 have returned with these logs, each given as the ends of its leader epochs.
+  private static func compared(_ logs: Log..., mutant: ControllerMutant? = nil) throws -> PartitionImage {
+    var (harness, id) = try Self.recovered(replicas: [1, 2, 3])
+    harness.machine.mutant = mutant
+    _ = try harness.run(IncrementalAlterConfigs([.init(.topic("t"), [.init("min.insync.replicas", .set, "3")])]))
+    var ends: [UncleanElections.LogEnd] = []
+    for (node, log) in zip(Int32(1)..., logs) {
+      var registration = MachineHarness.registration(node, incarnation: 2)
+      registration.syncedEpoch = BrokerEpoch(1000)
+      try harness.run(registration)
+      try harness.unfence(node)
+      let last = try #require(log.epochs.last)
+      var end = UncleanElections.LogEnd(
+        NodeID(node), leaderEpoch: LeaderEpoch(log.start == last.value ? -1 : last.key), endOffset: Offset(last.value),
+        highWatermark: Offset(log.committed), committedEpoch: LeaderEpoch(log.epochs.first { $0.value >= log.committed }?.key ?? -1))
+      for (epoch, offset) in log.epochs { end.epochEnds[LeaderEpoch(epoch)] = Offset(offset) }
+      end.startOffset = Offset(log.start)
+      ends.append(end)
+    }
+    _ = try? harness.run(ElectUncleanLeader(id, partitionEpoch: try #require(harness.image.partition(id)).partitionEpoch, logEnds: ends))
+    return try #require(harness.image.partition(id))
+  }
+
+  static func electsTheCommittedBranch(_ mutant: ControllerMutant?) throws -> Bool {
+    let older = try Self.compared(([0: 105], 0, 105), ([0: 105], 0, 100), ([0: 100, 1: 108], 0, 100), mutant: mutant)
+    let newer = try Self.compared(([0: 105], 0, 100), ([0: 100, 1: 103], 0, 100), ([0: 100, 1: 108], 0, 101), mutant: mutant)
+    let unknown = try Self.compared(([0: 105], 0, 100), ([0: 105], 0, 100), ([0: 100, 1: 108], 0, 100), mutant: mutant)
+    return older.leader == NodeID(1) && newer.leader == NodeID(3) && !unknown.hasLeader
+  }
+
+  @Test func onlyReplicasWithTheLeadersLogStayEligible() throws {
+    let partition = try Self.compared(([0: 100], 0, 100), ([0: 105], 0, 100), ([0: 105], 0, 100))
+    #expect(partition.leader == NodeID(2) && partition.eligibleLeaderReplicas == nodes(3))
+  }
+
+  @Test func deletedRecordsStayDeleted() throws {
+    let equal = try Self.compared(([0: 100], 0, 100), ([0: 100], 50, 100), ([0: 100], 50, 100))
+    #expect(equal.leader == NodeID(2) && equal.eligibleLeaderReplicas == nodes(3))
+    let longer = try Self.compared(([0: 105], 0, 100), ([0: 100], 50, 100), ([0: 100], 50, 100))
+    #expect(longer.leader == NodeID(1) && longer.electedLogStart == Offset(50))
+    #expect(try Self.compared(([0: 100], 0, 100), ([0: 105], 105, 105), ([0: 105], 105, 105)).leader == NodeID(2))
+  }
+
+  @Test func aDeletionInAnotherHistoryDeletesNothing() throws {
+    let partition = try Self.compared(([0: 200], 200, 200), ([0: 100, 1: 300], 0, 300), ([0: 100, 1: 300], 0, 300))
+    #expect(partition.leader == NodeID(2) && partition.electedLogStart == .zero)
   }
 
   @Test func nothingIsHandedOutTwice() throws {

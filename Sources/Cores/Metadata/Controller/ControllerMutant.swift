@@ -62,6 +62,7 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case toleratesLateMetadata
   case recreatesUnseenTopic
   case dropsLapsedTarget
+  case recoveryRanksByEpoch
 }
 
 /// Whether this build makes the mistake.

@@ -50,14 +50,16 @@ final class ReplicaLogInfoApi: Sendable {
       return .init(partition: id, errorCode: canPass ? .notLeaderOrFollower : refusal.code)
     case .success(let partition):
       guard let info = Self.positions(of: partition) else { return .init(partition: id, errorCode: .kafkaStorageError) }
+      // A start that is not stored yet would not outlast a crash after the election.
+      let (start, checkpointed): (Offset, Offset) = partition.state.withLock {
+        (min($0.log.logStartOffset, $0.logStart.stored), $0.log.checkpointedLogStart)
+      }
       return .init(
         partition: id, lastWrittenLeaderEpoch: info.lastEpoch.rawValue,
         currentLeaderEpoch: catalog.image.topic(topic)?[PartitionID(id)]?.leaderEpoch.rawValue ?? -1, logEndOffset: info.end.rawValue,
         errorCode: .none, highWatermark: info.highWatermark.rawValue, committedLeaderEpoch: info.committedEpoch.rawValue,
         epochEnds: info.epochEnds.map { .init(epoch: $0.epoch.rawValue, endOffset: $0.endOffset.rawValue) },
-        // A start that is not stored yet would not outlast a crash after the election.
-        logStartOffset: partition.state.withLock { min($0.log.logStartOffset, $0.logStart.stored).rawValue },
-        isSyncing: syncs && Self.sync(partition))
+        logStartOffset: start.rawValue, isSyncing: syncs && Self.sync(partition), isStartInferred: start > checkpointed)
     }
   }
 

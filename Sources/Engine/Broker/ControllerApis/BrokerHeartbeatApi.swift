@@ -25,7 +25,7 @@ final class BrokerHeartbeatApi: Sendable {
       wantsFence: request.wantFence, wantsShutdown: request.wantShutDown, offlineDirectories: request.offlineLogDirs,
       fullDirectories: request.fullLogDirs)
     heartbeat.cordonedDirectories = context.version >= 2 ? request.cordonedLogDirs : request.earlyCordonedLogDirs
-    heartbeat.staticMinInSyncReplicas = Int(request.staticMinInSyncReplicas)
+    heartbeat.staticMinInSyncReplicas = request.staticMinInSyncReplicas > 0 ? Int(request.staticMinInSyncReplicas) : nil
     heartbeat.report = request.loadReports.first.map { LoadReport($0) }
     heartbeat.addressOrders = request.addressOrders.map { AddressOrder(owner: NodeID($0.ownerId), version: $0.number) }
     // Before the answer, so that it is known when the connection ends. Who only claims to be that broker is left out.

@@ -236,7 +236,7 @@ final class BrokerLifecycleManager: Sendable {
     // A Kafka controller rejects the whole heartbeat if a cordoned directory is not in the registration.
     let cordoned = (hooks?.cordonedDirectories() ?? []).filter { registered.contains($0) && !heartbeat.offlineDirectories.contains($0) }
     (request.cordonedLogDirs, request.earlyCordonedLogDirs) = (heartbeat.wantsFence ? nil : cordoned, cordoned)
-    request.staticMinInSyncReplicas = Int32(clamping: hooks?.staticMinInSyncReplicas ?? 1)
+    request.staticMinInSyncReplicas = Int32(clamping: hooks?.staticMinInSyncReplicas ?? -1)
     request.unreachableBrokers = hooks?.unreachableBrokers().map { $0.rawValue } ?? []
     request.addressOrders = hooks?.addresses?.completedOrders.map { .init(ownerId: $0.owner.rawValue, number: $0.version) } ?? []
     let sentAt: Instant = self.environment.now()

@@ -26,7 +26,7 @@ public struct BrokerHeartbeat: ControllerRequest {
   /// For `PlaceAddresses`.
   public var addressOrders: [AddressOrder] = []
   /// For `BrokerMinimums`.
-  public var staticMinInSyncReplicas: Int = 1
+  public var staticMinInSyncReplicas: Int?
 
   public init(
     nodeID: NodeID, epoch: BrokerEpoch, metadataOffset: Offset, wantsFence: Bool = false, wantsShutdown: Bool = false,

@@ -2,20 +2,22 @@ import ConfigCore
 import Model
 
 /// Without the ELR, each broker can have a `min.insync.replicas` of its own. The metadata has the dynamic values, and heartbeats
-/// report the static ones. Kafka and earlier releases report none, which reads as 1.
+/// report the static ones. Kafka and earlier releases report none, and a new controller has none of a broker that is down.
 struct BrokerMinimums: Sendable, Equatable {
+  /// Stands for a minimum that is not known. No number of replicas meets it.
+  static var unknown: Int { .max }
+
   private var reported: [NodeID: Int] = [:]
 
-  mutating func note(_ minimum: Int, of node: NodeID) { self.reported[node] = minimum }
+  mutating func note(_ minimum: Int?, of node: NodeID) { self.reported[node] = minimum }
 
-  /// The highest minimum with which one of the partition's replicas may have acknowledged records. While the leader's is not known,
-  /// every original replica counts.
+  /// The highest minimum with which one of the partition's replicas may have acknowledged records.
   func highest(of plan: PartitionPlan, topic: String, in image: MetadataImage) -> Int {
     let key: String = ControllerConfig.minInSyncReplicas
     guard !plan.keepsEligible, image.configs(of: .topic(topic))[key] == nil else { return plan.minInSyncReplicas }
-    return plan.assignedReplicas.reduce(plan.minInSyncReplicas) { highest, node in
+    return (plan.original + plan.partition.joinedTargets).reduce(plan.minInSyncReplicas) { highest, node in
       let dynamic: Int? = (image.configs(of: .broker(node))[key] ?? image.configs(of: .defaultBroker)[key]).flatMap { Int(trimmed($0)) }
-      return max(highest, dynamic ?? self.reported[node] ?? (node == plan.partition.leader ? plan.original.count : 1))
+      return max(highest, dynamic ?? self.reported[node] ?? Self.unknown)
     }
   }
 }

@@ -89,6 +89,12 @@ public struct AlterPartitionReassignments: RetriableRequest {
     }
     let minimum: Int = plan.highestMinimum
     if !allowsUnclean, plan.revertKeepsFewer(than: minimum), plan.holders.contains(where: plan.original.contains) {
+      if minimum == BrokerMinimums.unknown {
+        throw ApiError(
+          .invalidReplicaAssignment,
+          "The reassignment cannot be cancelled: that would delete an up-to-date replica, and a broker has not reported its "
+            + "min.insync.replicas. Set that key for the topic or the cluster, or reassign the partition.")
+      }
       throw ApiError(
         .invalidReplicaAssignment,
         "The reassignment cannot be cancelled: without its new replicas, committed records would be on fewer than min.insync.replicas="
@@ -212,7 +218,7 @@ extension PartitionPlan {
   }
 
   /// Whether the controller may go back by itself. It drops a holder only if the original replicas are all in sync, and meet the minimum.
-  /// Without the ELR it drops none, because Kafka and earlier releases do not report a minimum of their own.
+  /// Without the ELR it drops none, because a leader may have had a higher minimum than it has now.
   var revertKeepsCopies: Bool { !self.revertKeepsFewer(than: self.keepsEligible ? max(self.original.count, self.minInSyncReplicas) : .max) }
 
   /// Takes the reassignment back: what was to be added goes, what was to be removed stays.

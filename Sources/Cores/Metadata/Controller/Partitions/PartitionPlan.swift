@@ -61,6 +61,8 @@ struct PartitionPlan {
   var mayKeepLog: Bool = false
   /// Another former member had synced all that the emptied replica had, so a comparison can do without it.
   var isRefill: Bool = false
+  /// A comparison after a quorum recovery has shown that these are no former members.
+  var staleReplicas: [NodeID] = []
   var directories: [(node: NodeID, directory: KafkaUUID)] = []
 
   private var eligible: [NodeID] = []
@@ -305,7 +307,9 @@ struct PartitionPlan {
       self.eligible.contains(chosen) || self.suspects.contains(chosen)
     {
       self.inSyncReplicas = [chosen]
-      self.eligible.removeAll { $0 == chosen }
+      let stale: [NodeID] = self.staleReplicas
+      self.eligible.removeAll { $0 == chosen || stale.contains($0) }
+      self.suspects.removeAll(where: stale.contains)
       change.reason = .logsCompared
       return chosen
     }

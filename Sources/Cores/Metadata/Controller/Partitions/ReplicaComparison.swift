@@ -27,22 +27,37 @@ struct ReplicaComparison {
   /// The unconfirmed replica with the longest log. A majority must have responded, with every unconfirmed replica that runs, and none may
   /// know of a commit that it lacks. One damaged disk does not mislead this if another former member is among them.
   var confirmed: NodeID? {
-    let awaited: [NodeID] = self.partition.awaitedReplicas
-    guard awaited.allSatisfy(self.hasReported), !awaited.isEmpty || self.partition.isMajority(self.ends.map(\.replica)),
+    guard self.partition.awaitedReplicas.isEmpty, self.partition.isMajority(self.ends.map(\.replica)),
       self.partition.unconfirmedReplicas.allSatisfy(self.isAccountedFor),
-      let best = Self.best(self.ends.filter { self.partition.unconfirmedReplicas.contains($0.replica) || awaited.contains($0.replica) })
+      let best = Self.best(self.ends.filter { self.partition.unconfirmedReplicas.contains($0.replica) })
     else { return nil }
     return self.ends.contains { self.knowsCommit($0, missingFrom: best) } ? nil : best.replica
   }
 
+  /// `laterStart`: the leader has missed a deletion up to there.
+  typealias Recovered = (leader: NodeID, laterStart: Offset?, stale: [NodeID])
+
+  /// The choice after a quorum recovery, once every replica has responded.
+  var recovered: Recovered? {
+    let awaited: [NodeID] = self.partition.awaitedReplicas
+    guard !awaited.isEmpty, awaited.allSatisfy(self.hasReported) else { return nil }
+    let ends: [LogEnd] = self.ends.filter { awaited.contains($0.replica) }
+    let logs: RecoveryComparison = .init(ends: ends, lossEpoch: max(self.partition.uncleanLeaderEpoch, self.resyncEpoch))
+    let ranked: [LogEnd] = mutates(self.state.mutant, .recoveryRanksByEpoch) ? Self.best(ends).map { [$0] } ?? [] : logs.candidates
+    guard let best = ranked.first(where: { log in !self.ends.contains { self.knowsCommit($0, missingFrom: log) } }) else { return nil }
+    let start: Offset = logs.logStart(for: best)
+    return (best.replica, start > best.startOffset ? start : nil, logs.replicas(behind: best))
+  }
+
   /// A former member that has all of `confirmed`'s records, and has got further: it has more records, or has deleted more. If that
-  /// one's disk is damaged or restored, those can be committed. A log that starts earlier would revive deleted records.
+  /// one's disk is damaged or restored, those can be committed. A log that starts earlier would revive deleted records, and one that
+  /// has only lost its first segments would delete them everywhere.
   func member(beyond confirmed: NodeID) -> NodeID? {
-    guard self.partition.awaitedReplicas.isEmpty, let own = self.ends.first(where: { $0.replica == confirmed }),
-      !mutates(self.state.mutant, .cutsLongerSuspect)
-    else { return nil }
+    guard let own = self.ends.first(where: { $0.replica == confirmed }), !mutates(self.state.mutant, .cutsLongerSuspect) else { return nil }
     let members: [NodeID] = self.partition.suspectReplicas + self.partition.unconfirmedReplicas
-    let candidates: [LogEnd] = self.ends.filter { members.contains($0.replica) && $0.startOffset >= own.startOffset }
+    let candidates: [LogEnd] = self.ends.filter {
+      members.contains($0.replica) && ($0.startOffset == own.startOffset || $0.recordedStart > own.startOffset)
+    }
     let further: [LogEnd] = candidates.filter { self.extends($0, own) || self.hasDeletedMore($0, than: own) }
     return Self.best(further.ordered { $0.startOffset > $1.startOffset })?.replica
   }

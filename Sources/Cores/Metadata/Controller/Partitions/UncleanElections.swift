@@ -42,6 +42,10 @@ public struct UncleanElections: Sendable, Equatable {
     public var epochEnds: [LeaderEpoch: Offset] = [:]
     /// Zero from earlier releases.
     public var startOffset: Offset = .zero
+    /// No checkpoint has that start. It follows from the first segment, and earlier ones may have been lost.
+    public var isStartInferred: Bool = false
+    /// Records below this offset were deleted on purpose.
+    var recordedStart: Offset { self.isStartInferred ? .zero : self.startOffset }
     /// The partition's, as far as its broker has read the metadata.
     public var knownLeaderEpoch: LeaderEpoch?
     /// Of the process that responded. The next one may have lost these records.
@@ -231,11 +235,14 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
     guard var plan = planner.plan(self.partition, .election) else { throw ApiError(.unknownTopicOrPartition) }
     let comparison: ReplicaComparison = ReplicaComparison(self, plan, on: state)
     let confirmed: NodeID? = comparison.confirmed
-    if let chosen = confirmed.flatMap(comparison.member) {
-      plan.election = .compared(chosen)
-    } else if let chosen = confirmed {
-      // After a recovery, the longest log can be on a replica that left the ELR when it restarted.
+    let recovered: ReplicaComparison.Recovered? = comparison.recovered
+    if let chosen = recovered?.leader {
+      // The longest log can be on a replica that left the ELR when it restarted.
       plan.election = partition.eligibleLeaderReplicas.contains(chosen) ? .compared(chosen) : .unclean(chosen)
+      if recovered?.laterStart != nil { plan.election = .mostComplete(chosen) }
+      plan.staleReplicas = recovered?.stale ?? []
+    } else if let chosen = confirmed {
+      plan.election = .compared(comparison.member(beyond: chosen) ?? chosen)
     } else if let chosen = comparison.mostComplete {
       plan.election = .mostComplete(chosen)
     } else if self.isForced || planner.rules(self.partition.topicID)?.allowsUnclean == true {
@@ -250,7 +257,7 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
       let cause: String = end?.isSyncing == true ? "is still syncing it" : "its metadata is late"
       throw ApiError(.eligibleLeadersNotAvailable, "Broker \(leader) has the best log, but \(cause). Try again in a moment.")
     }
-    if plan.election == .mostComplete(leader) { change.electedLogStart = comparison.logStart(for: leader) }
+    if plan.election == .mostComplete(leader) { change.electedLogStart = recovered?.laterStart ?? comparison.logStart(for: leader) }
     return Decision([.partitionChange(self.partition, change)], leader)
   }
 }

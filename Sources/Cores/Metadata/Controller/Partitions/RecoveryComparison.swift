@@ -1,0 +1,49 @@
+import Base
+import Model
+
+/// Compares the logs of all replicas after a quorum recovery, when nobody knows which of them were in the ISR.
+///
+/// The latest epoch does not decide: a leader that writes nothing can commit older records over it (figure 8 of the Raft paper). So a log
+/// is chosen only if every other one is a part of it, or has parted from it below what it knows to be committed.
+struct RecoveryComparison {
+  typealias LogEnd = UncleanElections.LogEnd
+
+  let ends: [LogEnd]
+  /// Commits before this leader epoch may have been given up.
+  let lossEpoch: LeaderEpoch
+
+  /// The logs that may lead, best first. Of equal ones, that which has deleted most.
+  var candidates: [LogEnd] {
+    self.ends.filter { log in self.ends.allSatisfy { self.supersedes(log, $0) } }
+      .ordered { ($0.recordedStart, $0.leaderEpoch) > ($1.recordedStart, $1.leaderEpoch) }
+  }
+
+  /// Below this offset, a replica has deleted the same records that `leader` has.
+  func logStart(for leader: LogEnd) -> Offset {
+    let related: [LogEnd] = self.ends.filter { Self.commonEnd(leader, $0) ?? .zero >= $0.recordedStart }
+    return related.map(\.recordedStart).reduce(leader.startOffset, max)
+  }
+
+  /// The replicas that may lack what `leader` has, or have what it has deleted.
+  func replicas(behind leader: LogEnd) -> [NodeID] {
+    let position: (LeaderEpoch, Offset, Offset) = (leader.leaderEpoch, leader.endOffset, leader.recordedStart)
+    return self.ends.filter { ($0.leaderEpoch, $0.endOffset, min($0.startOffset, leader.recordedStart)) != position }.map(\.replica)
+  }
+
+  /// Whether `other` has no committed record that `log` lacks.
+  private func supersedes(_ log: LogEnd, _ other: LogEnd) -> Bool {
+    if other.leaderEpoch == .unknown { return other.endOffset <= log.endOffset }
+    let isCurrent: Bool = log.committedEpoch >= self.lossEpoch
+    if let common = Self.commonEnd(log, other), common >= other.endOffset || (isCurrent && log.highWatermark > common) { return true }
+    if isCurrent, log.committedEpoch > other.leaderEpoch { return true }
+    // An emptied log reports the epoch that it has reached among its epochs.
+    return other.endOffset <= log.startOffset && log.epochEnds.keys.reduce(log.leaderEpoch, max) >= other.leaderEpoch
+  }
+
+  /// Up to where two logs are the same. Nil if they report no common epoch.
+  private static func commonEnd(_ first: LogEnd, _ second: LogEnd) -> Offset? {
+    if first.leaderEpoch == second.leaderEpoch, first.leaderEpoch != .unknown { return min(first.endOffset, second.endOffset) }
+    // The same in any order.
+    return first.epochEnds.compactMap { epoch, end in second.epochEnds[epoch].map { min(end, $0) } }.max()
+  }
+}

@@ -26,6 +26,7 @@ struct PartitionChangeCheck {
     let holders: [NodeID] = self.before.inSyncReplicas + self.before.eligibleLeaderReplicas
     let kept: Int = holders.count(where: self.change.after.isReplica)
     let allowsUnclean: Bool = self.config(Keys.topic.uncleanLeaderElectionEnable.name) == "true"
+    if !allowsUnclean { self.requireLapsedTargets(beside: holders) }
     switch self.change.reason {
     case .reassignmentReplanned, .repairAbandoned:
       if kept < holders.count, self.change.after.inSyncReplicas.count < holders.count { self.fail("left \(kept) of the copies \(holders)") }
@@ -48,6 +49,16 @@ struct PartitionChangeCheck {
         self.fail("elected the unfinished copy on broker \(leader)")
       }
     default: break
+    }
+  }
+
+  /// A target that has left the ISR can have the only other copy, unless enough holders remain.
+  private func requireLapsedTargets(beside holders: [NodeID]) {
+    let after: PartitionImage = self.change.after
+    let count: Int = Set(holders + after.inSyncReplicas).count
+    guard count < min(self.minimum, after.assignedReplicas.count) else { return }
+    for node in self.before.joinedTargets where !after.isReplica(node) && self.image.broker(node) != nil {
+      self.fail("dropped broker \(node), which had been in the ISR, beside the copies \(holders)")
     }
   }
 

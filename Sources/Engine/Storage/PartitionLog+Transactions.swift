@@ -18,12 +18,17 @@ extension PartitionLog {
   /// Transactions have ended whose markers were not known to be committed.
   public var hasRecentEnds: Bool { self.producers.hasRecentEnds }
 
+  /// Damage that the producer state was rebuilt without. A transaction whose marker it hides stays open until it is repaired.
+  public var skippedDamage: StorageError? { self.producers.skippedDamage }
+
   /// Markers below the high watermark stay.
   public mutating func forgetEnds(below highWatermark: Offset) { self.producers.forgetEnds(below: highWatermark) }
 
   /// The aborted transactions of which a reader of `offset..<end` may meet records, by the order of their markers.
   public mutating func abortedTransactions(from offset: Offset, upTo end: Offset) throws(StorageError) -> [AbortedTransaction] {
-    try self.segments.abortedTransactions(from: offset, upTo: end)
+    let aborted: [AbortedTransaction] = try self.segments.abortedTransactions(from: offset, upTo: end)
+    try self.producers.requireCertain(aborted)
+    return aborted
   }
 }
 

@@ -26,6 +26,8 @@ struct LogProducers: Sendable {
   private var table: Table
   /// The table lacks damaged batches of the segment with this base offset. It is rebuilt once that segment is repaired.
   private var incompleteFrom: Offset?
+  /// Where the rebuild skipped damage, which may have been the marker of any open transaction. At most one for each segment.
+  private var skipped: [(offset: Offset, cause: StorageError)] = []
   /// Transactions whose markers are not known to be committed, in the order of the markers.
   private var recentEnds: [EndedTransaction] = []
   private let store: LogDirectory
@@ -101,6 +103,15 @@ struct LogProducers: Sendable {
     return first
   }
 
+  var skippedDamage: StorageError? { self.skipped.first?.cause }
+
+  /// Throws the damage that lies within one of these. If that was a commit marker, the records before it were not aborted.
+  func requireCertain(_ transactions: [AbortedTransaction]) throws(StorageError) {
+    for (offset, cause) in self.skipped where transactions.contains(where: { $0.firstOffset < offset && offset < $0.lastOffset }) {
+      throw cause
+    }
+  }
+
   private mutating func note(_ end: ReplayedEnd, _ segments: inout LocalSegments) {
     self.recentEnds.append(end.transaction)
     if end.transaction.isCommitted { return }
@@ -135,7 +146,8 @@ struct LogProducers: Sendable {
     var table: ProducerTable = ProducerTable(endOffset: segments.baseOffset)
     do throws(StorageError) {
       table = try self.storedTable(upTo: offset, of: &segments)
-      _ = try self.replay(segments.index(for: table.endOffset)..<index, of: &segments, into: &table, passesDamage: true)
+      let known: [AbortedTransaction] = (try? segments.abortedTransactions(from: table.endOffset, upTo: offset)) ?? []
+      _ = try self.replay(segments.index(for: table.endOffset)..<index, of: &segments, into: &table, passesDamage: true, known: known)
     } catch { if case .disk(let cause) = error, !cause.isUnreadable { throw cause } }
     table.advance(to: offset)
     return .init(offset: offset, bytes: ProducerSnapshot.encode(table))
@@ -171,6 +183,7 @@ struct LogProducers: Sendable {
     for index in replayed { try self.cutTransactionIndex(of: index, to: table.endOffset, in: &segments) }
     self.recentEnds = []
     self.incompleteFrom = nil
+    self.skipped = []
     for end in try self.replay(replayed, of: &segments, into: &table, passesDamage: true, known: known) { self.note(end, &segments) }
     table.advance(to: segments.endOffset)
     return table
@@ -208,18 +221,20 @@ struct LogProducers: Sendable {
         }
       }
       var batches = try SurvivingBatches(of: segments[index], from: position, passesDamage: passesDamage)
-      var isDamaged: Bool = false
+      var damagedAt: Offset?
+      let damage: StorageError = .corrupt(path: segments[index].log.path, position: position, reason: "a batch from here on is invalid")
       while let (header, place) = try segments.next(&batches, in: index) {
+        if batches.hasPassedDamage, header.nextOffset > start { damagedAt = damagedAt ?? table.endOffset }
         if header.nextOffset <= start { continue }
         // One flipped bit can turn a commit into an abort. Logs without transactions are spared the reading.
         let decides: Bool = header.attributes.isControl || header.attributes.isTransactional || !known.isEmpty
         let batch: ByteBuffer? = decides ? try segments[index].batch(header, at: place) : nil
         guard batch?.withUnsafeReadableBytes({ BatchChecksum.matches(header, $0) }) ?? true else {
-          guard passesDamage else { throw .corrupt(path: segments[index].log.path, position: place, reason: "the checksum does not match") }
-          isDamaged = true
+          guard passesDamage else { throw damage }
+          damagedAt = damagedAt ?? table.endOffset
           continue
         }
-        let hasPassedDamage: Bool = isDamaged || batches.hasPassedDamage || self.incompleteFrom != nil
+        let hasPassedDamage: Bool = damagedAt != nil || self.incompleteFrom != nil
         for aborted in takeAborts(below: header.baseOffset) where hasPassedDamage {
           ends.append(Self.restore(aborted, in: &table, segment: index))
         }
@@ -232,7 +247,9 @@ struct LogProducers: Sendable {
           ends.append(ReplayedEnd(transaction: ended, segment: index, firstOpenTransactionOffset: table.firstOpenTransactionOffset))
         }
       }
-      guard isDamaged || batches.hasPassedDamage else { continue }
+      guard damagedAt != nil || batches.hasPassedDamage else { continue }
+      self.skipped.removeAll { $0.cause.damagedFile == damage.damagedFile }
+      self.skipped.append((damagedAt ?? table.endOffset, damage))
       self.incompleteFrom = self.incompleteFrom ?? segments[index].baseOffset
       for aborted in takeAborts(below: segments.endOffset(of: index)) { ends.append(Self.restore(aborted, in: &table, segment: index)) }
     }

@@ -82,6 +82,8 @@ extension PartitionLog {
     try self.requireOnline()
     if candidate.endOffset > self.activeSegmentBaseOffset { return nil }
     try self.segments.requireNoGaps(below: candidate.endOffset)
+    // Compaction would remove committed records that only seem aborted.
+    if self.skippedDamage != nil { _ = try self.abortedTransactions(from: self.localLogStartOffset, upTo: candidate.endOffset) }
     let plan = self.rewritePlan(now)
     // Written down before the first segment takes its place.
     self.store.checkpoints.expectGaps(below: candidate.endOffset, in: self.topicPartition)

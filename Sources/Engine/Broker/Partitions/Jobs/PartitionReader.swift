@@ -73,6 +73,8 @@ struct PartitionReader: Sendable {
         }
         if consumer.isReadCommitted {
           read.lastStableOffset = try state.lastStableOffset()
+          // This reader may never get as far as the damage, so its repair has to start here.
+          failure = state.log.skippedDamage
           // A new leader loads its producers only when somebody needs them.
           foundTransaction = state.role == .leader && read.lastStableOffset != state.replica.leader.lastStableOffset
           if !self.environment.makes(.showsOpenTransactions) { read.readableEnd = read.lastStableOffset }

@@ -91,6 +91,15 @@ def test_a_late_copy_of_a_reset(cluster, request):
     assert work(cluster, len(NEW)) == NEW
 
 
+def test_a_late_copy_of_a_reset_after_a_deletion(cluster, request):
+    relay = start_with_late(cluster, request, INITIALIZE_STATE)
+    reset(cluster, "--to-offset", 10)
+    cluster.apus("group", "delete", GROUP)
+    before = cluster.log_bytes(2, "__share_group_state")
+    relay.deliver()
+    assert cluster.log_bytes(2, "__share_group_state") == before
+
+
 def test_a_late_copy_of_a_deletion(cluster, request):
     relay = start_with_late(cluster, request, DELETE_STATE)
     reset(cluster)

@@ -35,16 +35,18 @@ struct ShareStateTests {
 
   @Test func aLateResetOrDeletionKeepsTheProgress() throws {
     let story = QueueStory()
-    let reset = ShareStateRequest.initialize(stateEpoch: 2, startOffset: Offset(3), hasNewEpoch: true)
+    let reset = ShareStateRequest.initialize(stateEpoch: 2, startOffset: Offset(3), id: 7)
     for _ in 0..<2 { _ = try story.ask(reset).get() }
     _ = try story.ask(.write(ShareState(stateEpoch: 2, leaderEpoch: .unknown, startOffset: Offset(8)))).get()
-    #expect(story.ask(reset) == .failure(ApiError(.fencedStateEpoch)))
+    _ = try story.ask(reset).get()
+    #expect(story.ask(.initialize(stateEpoch: 2, startOffset: Offset(3), id: 8)) == .failure(ApiError(.fencedStateEpoch)))
     _ = try story.ask(.delete(throughEpoch: 1)).get()
     #expect(try story.ask(.summary).get().startOffset == Offset(8))
     // Kafka resets offsets without a new epoch.
     _ = try story.ask(.initialize(stateEpoch: 2, startOffset: Offset(3))).get()
     #expect(try story.ask(.summary).get().startOffset == Offset(3))
     _ = try story.ask(.delete(throughEpoch: 2)).get()
+    _ = try story.ask(reset).get()
     #expect(try story.ask(.summary).get().startOffset == .unknown)
   }
 

@@ -3,8 +3,8 @@ import Model
 
 /// A request to a share coordinator, about one share partition.
 public enum ShareStateRequest: Equatable, Sendable {
-  /// `hasNewEpoch`: the sender raises the state epoch for every reset, as Kafka does not. The same epoch then means the same request.
-  case initialize(stateEpoch: Int32, startOffset: Offset, deliveries: [Int64] = [], hasNewEpoch: Bool = false)
+  /// `id` is the same in a retry. Kafka and earlier releases send 0. A sender with IDs also raises the state epoch for every reset.
+  case initialize(stateEpoch: Int32, startOffset: Offset, deliveries: [Int64] = [], id: UInt64 = 0)
   /// Also fences the leaders of earlier epochs.
   case read(LeaderEpoch, after: LogLoss? = nil)
   case write(ShareState)
@@ -46,7 +46,16 @@ public struct ShareStateMachine<Token: Sendable>: Sendable {
     var state: ShareState
   }
 
+  private struct Applied: Hashable, Sendable {
+    let key: SharePartitionKey
+    let id: UInt64
+  }
+
+  private static var appliedCountMax: Int { 10_000 }
+
   private var entries: [SharePartitionKey: Entry] = [:]
+  /// The latest `initialize` requests. Once their state is deleted, no epoch shows that a copy is late.
+  private var applied: Set<Applied> = []
   private var recordCount: Int = 0
   private let pruneInterval: Duration
   public private(set) var nextDeadline: Instant?
@@ -108,14 +117,17 @@ public struct ShareStateMachine<Token: Sendable>: Sendable {
     switch request {
     case .summary: return .success(entry?.state ?? ShareState())
     case .delete(let epoch): if let entry, entry.state.stateEpoch <= epoch { self.write(.tombstone(key), &effects) }
-    case .initialize(let epoch, let start, let deliveries, let hasNewEpoch):
+    case .initialize(let epoch, let start, let deliveries, let id):
+      if id != 0, self.applied.contains(Applied(key: key, id: id)) { break }
       if let entry, epoch != -1, epoch < entry.state.stateEpoch { return .failure(ApiError(.fencedStateEpoch)) }
       // A repeated request must not erase the progress since the first.
       if entry?.state.stateEpoch == epoch, start == .unknown || start == .zero && entry?.state.startOffset != .unknown { break }
-      if hasNewEpoch, let stored = entry?.state, stored.stateEpoch == epoch, start > .zero {
+      if id != 0, let stored = entry?.state, stored.stateEpoch == epoch, start > .zero {
         // Nobody waits for a late copy. If the state is an earlier group's, the error makes the sender raise its epoch.
         return stored.startOffset == start ? .success(ShareState()) : .failure(ApiError(.fencedStateEpoch))
       }
+      if self.applied.count >= Self.appliedCountMax { self.applied = [] }
+      if id != 0 { self.applied.insert(Applied(key: key, id: id)) }
       var state: ShareState = ShareState(
         stateEpoch: epoch, leaderEpoch: max(entry?.state.leaderEpoch ?? leaderEpoch, leaderEpoch), startOffset: start,
         finishedCount: start < .zero ? -1 : 0)

@@ -26,7 +26,7 @@ final class ShareStateClient: Sendable {
   func apply(_ change: ShareStateChange, _ done: @escaping @Sendable ([ApiError?]) -> Void) {
     let items: [ShareStateItem] = change.partitions.map { partition, progress in
       guard let epoch = change.stateEpoch else { return (partition, .delete(throughEpoch: change.groupEpoch)) }
-      return (partition, .initialize(stateEpoch: epoch, startOffset: progress.start, deliveries: progress.deliveries, hasNewEpoch: true))
+      return (partition, .initialize(stateEpoch: epoch, startOffset: progress.start, deliveries: progress.deliveries, id: change.id))
     }
     self.send(group: change.group, items) { done($0.map { $0.error }) }
   }

@@ -62,7 +62,7 @@ extension InitializeShareGroupStateRequest: ShareStateMessage {
         (
           .init(topic.topicId, index: $0.partition),
           .initialize(
-            stateEpoch: $0.stateEpoch, startOffset: Offset($0.startOffset), deliveries: $0.deliveries, hasNewEpoch: $0.hasNewEpoch)
+            stateEpoch: $0.stateEpoch, startOffset: Offset($0.startOffset), deliveries: $0.deliveries, id: UInt64(bitPattern: $0.requestId))
         )
       }
     }
@@ -70,8 +70,9 @@ extension InitializeShareGroupStateRequest: ShareStateMessage {
 
   init(group: String, _ items: [ShareStateItem]) {
     func entry(_ index: Int32, _ request: ShareStateRequest) -> PartitionData {
-      guard case .initialize(let epoch, let start, let deliveries, let isNew) = request else { preconditionFailure("mixed requests") }
-      return PartitionData(partition: index, stateEpoch: epoch, startOffset: start.rawValue, deliveries: deliveries, hasNewEpoch: isNew)
+      guard case .initialize(let epoch, let start, let deliveries, let id) = request else { preconditionFailure("mixed requests") }
+      return PartitionData(
+        partition: index, stateEpoch: epoch, startOffset: start.rawValue, deliveries: deliveries, requestId: Int64(bitPattern: id))
     }
     self.init(groupId: group, topics: nestByTopic(items, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
   }

@@ -3,7 +3,7 @@
 import pytest
 
 import single_requests as requests
-from changing_cluster import NEW, OLD, happens_within
+from changing_cluster import NEW, OLD, WITHOUT_SYNCS, happens_within
 from Harness.apus_process import apus
 from test_quorum_recovery import config_file
 
@@ -72,4 +72,74 @@ def test_stale_replicas_do_not_stay_eligible(brokers):
     cluster.deliver_metadata()
     assert not happens_within(2, cluster.leader_id)
     cluster.restart(1, 2)
+    cluster.expect_records(OLD + NEW)
+
+
+def test_a_longer_log_of_an_earlier_epoch_does_not_replace_emptied_ones(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2, 3], {"min.insync.replicas": 2})
+    cluster.lose_leader_with(NEW)
+    cluster.write(["later:value"])
+    assert requests.delete_records(cluster.nodes[cluster.wait_for_leader()], len(OLD) + 1) is None
+    recover_quorum(cluster)
+    cluster.restart(1, 2, 3)
+    assert cluster.elected_leader() is None
+    assert "no data loss" not in cluster.apus("cluster", "elect", "--unclean", "--all", "--preview").stdout
+
+
+def test_an_emptied_log_from_before_an_unclean_election_does_not_count(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2])
+    cluster.stop(2)
+    cluster.write(NEW)
+    assert requests.delete_records(cluster.nodes[1], len(OLD + NEW)) is None
+    cluster.kill(1)
+    cluster.restart(2)
+    cluster.apus("cluster", "elect", "--unclean", "--all")
+    cluster.write(["after:value"])
+    recover_quorum(cluster)
+    cluster.restart(1, 2, 3)
+    cluster.expect_records([*OLD, "after:value"])
+
+
+def test_the_election_waits_for_an_unregistered_broker(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2, 3])
+    cluster.stop(2, 3)
+    cluster.write(NEW)
+    recover_quorum(cluster)
+    cluster.restart(2, 3)
+    cluster.apus("cluster", "unregister", 1)
+    assert cluster.elected_leader() is None
+    cluster.restart(1)
+    cluster.expect_records(OLD + NEW)
+
+
+def test_the_elr_stays_on_while_the_election_waits(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2], {"flush.policy": "os"})
+    recover_quorum(cluster)
+    # Both become suspects, but never run together.
+    cluster.restart(3, 1)
+    cluster.kill(1)
+    cluster.restart(2)
+    assert "waiting for a replica log comparison" in cluster.turn_off_elr(check=False).stderr
+
+
+@pytest.mark.long
+def test_an_earlier_suspect_does_not_lead_without_the_elr(brokers):
+    cluster = brokers(4, {"broker.session.timeout.ms": 3_000})
+    cluster.create_topic([1, 2, 3], WITHOUT_SYNCS)
+    cluster.wait_for_syncs(1, 2, 3)
+    cluster.stop(3)
+    cluster.write(NEW)
+    cluster.lose_power(1)
+    cluster.stop(2)
+    cluster.restart(1)
+    cluster.turn_off_elr()
+    recover_quorum(cluster)
+    cluster.restart(1, 3, 4)
+    assert not happens_within(10, cluster.leader_id)
+    cluster.restart(2)
+    cluster.apus("cluster", "elect", "--unclean", "--all")
     cluster.expect_records(OLD + NEW)

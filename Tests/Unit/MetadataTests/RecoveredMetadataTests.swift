@@ -61,6 +61,10 @@ import Testing
     #expect(try Self.compared(([0: 100], 0, 100), ([0: 105], 105, 105), ([0: 105], 105, 105)).leader == NodeID(2))
   }
 
+  @Test func aLongerLogOfAnEarlierEpochDoesNotReplaceAnEmptiedOne() throws {
+    #expect(try !Self.compared(([0: 105], 0, 100), ([1: 101], 101, 101), ([1: 101], 101, 101)).hasLeader)
+  }
+
   @Test func aDeletionInAnotherHistoryDeletesNothing() throws {
     let partition = try Self.compared(([0: 200], 200, 200), ([0: 100, 1: 300], 0, 300), ([0: 100, 1: 300], 0, 300))
     #expect(partition.leader == NodeID(2) && partition.electedLogStart == .zero)

@@ -47,6 +47,8 @@ public enum RecoveredMetadata {
     partition.eligibleLeaderReplicas = keepsEligible ? old.assignedReplicas : []
     partition.lastKnownEligibleLeaderReplicas = partition.eligibleLeaderReplicas
     partition.unconfirmedReplicas = isSole ? [] : partition.eligibleLeaderReplicas
+    // They would pass for all former members.
+    if !keepsEligible, !isSole { partition.suspectReplicas = [] }
     return partition
   }
 }

@@ -102,7 +102,9 @@ package struct ElectionPreview {
   private static func standing(of node: Int32, _ partition: PartitionDescription) -> Standing {
     if node == partition.leader { return .leader }
     if partition.inSyncReplicas.contains(node) { return .inSync }
-    if partition.eligibleLeaderReplicas?.contains(node) == true { return .eligible }
+    // A quorum recovery lists every replica as eligible and as last known, because any may be the only complete one.
+    let isRecovered: Bool = partition.lastKnownEligibleLeaderReplicas?.count ?? 0 > 1
+    if partition.eligibleLeaderReplicas?.contains(node) == true, !isRecovered { return .eligible }
     if partition.lastKnownEligibleLeaderReplicas?.contains(node) == true { return .lastKnown }
     return .outOfSync
   }

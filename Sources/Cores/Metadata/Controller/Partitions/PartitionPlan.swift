@@ -238,7 +238,9 @@ struct PartitionPlan {
       // An only replica can lose its leadership while its broker starts, and leave the ISR later.
       self.lastKnown = self.partition.inSyncReplicas
     }
-    self.lastKnown.removeAll { !self.assignedReplicas.contains($0) || $0 == self.emptiedReplica }
+    // After a quorum recovery, an unregistered broker can have the only complete log, so the election keeps waiting for it.
+    let emptied: NodeID? = self.mayKeepLog && !self.partition.awaitedReplicas.isEmpty ? nil : self.emptiedReplica
+    self.lastKnown = self.lastKnown.filter { self.assignedReplicas.contains($0) && $0 != emptied }
   }
 
   private mutating func planSuspects() {

@@ -32,12 +32,19 @@ struct RecoveryComparison {
 
   /// Whether `other` has no committed record that `log` lacks.
   private func supersedes(_ log: LogEnd, _ other: LogEnd) -> Bool {
-    if other.leaderEpoch == .unknown { return other.endOffset <= log.endOffset }
+    if other.leaderEpoch == .unknown { return self.supersedes(log, empty: other) }
     let isCurrent: Bool = log.committedEpoch >= self.lossEpoch
     if let common = Self.commonEnd(log, other), common >= other.endOffset || (isCurrent && log.highWatermark > common) { return true }
     if isCurrent, log.committedEpoch > other.leaderEpoch { return true }
-    // An emptied log reports the epoch that it has reached among its epochs.
-    return other.endOffset <= log.startOffset && log.epochEnds.keys.reduce(log.leaderEpoch, max) >= other.leaderEpoch
+    let isLater: Bool = log.reachedEpoch >= other.leaderEpoch || (log.reachedEpoch == .unknown && self.lossEpoch == .unknown)
+    return other.endOffset <= log.startOffset && isLater
+  }
+
+  /// All records of an emptied log were committed. A longer log may have parted from them, and would revive those before.
+  private func supersedes(_ log: LogEnd, empty other: LogEnd) -> Bool {
+    if other.endOffset == .zero || (other.reachedEpoch < self.lossEpoch && log.reachedEpoch >= self.lossEpoch) { return true }
+    guard other.endOffset <= log.endOffset else { return false }
+    return log.highWatermark >= other.endOffset || (other.reachedEpoch != .unknown && log.reachedEpoch >= other.reachedEpoch)
   }
 
   /// Up to where two logs are the same. Nil if they report no common epoch.

@@ -136,9 +136,10 @@ struct ReplicaComparison {
   private func knowsCommit(_ witness: LogEnd, missingFrom other: LogEnd) -> Bool {
     var lossEpoch: LeaderEpoch = self.partition.uncleanLeaderEpoch
     if !mutates(self.state.mutant, .awaitsResyncedRecords) { lossEpoch = max(lossEpoch, self.resyncEpoch) }
-    // A former member has followed the last unclean election, but may not have applied a resync.
-    let isCurrent: Bool =
-      witness.leaderEpoch == .unknown && self.resyncEpoch == .unknown && self.partition.formerMembers.contains(witness.replica)
+    // A former member has followed the last unclean election, but may not have applied a resync. After a recovery, none is known.
+    let isMember: Bool =
+      self.partition.awaitedReplicas.isEmpty ? self.partition.formerMembers.contains(witness.replica) : witness.reachedEpoch >= lossEpoch
+    let isCurrent: Bool = witness.leaderEpoch == .unknown && self.resyncEpoch == .unknown && isMember
     if witness.committedEpoch < lossEpoch, !isCurrent { return false }
     return witness.highWatermark > other.endOffset || (witness.committedEpoch > other.leaderEpoch && other.leaderEpoch != .unknown)
   }

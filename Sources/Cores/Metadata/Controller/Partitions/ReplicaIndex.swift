@@ -113,7 +113,7 @@ public struct ReplicaIndex: Sendable, Equatable {
       if self.isImbalanced, partition.inSyncReplicas.contains(partition.preferredLeader) { self.claimant = partition.preferredLeader }
       self.hasEligible = !partition.eligibleLeaderReplicas.isEmpty || !partition.suspectReplicas.isEmpty
       self.hasLastKnown = !partition.lastKnownEligibleLeaderReplicas.isEmpty
-      self.awaitsComparison = self.isLeaderless && !partition.unconfirmedReplicas.isEmpty
+      self.awaitsComparison = self.isLeaderless && !(partition.unconfirmedReplicas.isEmpty && partition.awaitedReplicas.isEmpty)
     }
   }
 }

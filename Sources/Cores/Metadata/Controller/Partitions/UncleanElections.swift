@@ -44,6 +44,8 @@ public struct UncleanElections: Sendable, Equatable {
     public var startOffset: Offset = .zero
     /// No checkpoint has that start. It follows from the first segment, and earlier ones may have been lost.
     public var isStartInferred: Bool = false
+    /// An emptied log has no last record, and reports its epoch among `epochEnds`. The same in any order.
+    var reachedEpoch: LeaderEpoch { self.epochEnds.keys.reduce(self.leaderEpoch, max) }
     /// Records below this offset were deleted on purpose.
     var recordedStart: Offset { self.isStartInferred ? .zero : self.startOffset }
     /// The partition's, as far as its broker has read the metadata.

@@ -258,7 +258,7 @@ public final class KafkaAdmin: Sendable {
           } else {
             let unstored: String =
               "\(partition): a replica that is down or behind has not stored the new start offset. The records are hidden, but can "
-              + "reappear. Repeat the deletion when all replicas are in sync"
+              + "reappear. Repeat the deletion when all replicas are in sync, and no throttled move is under way"
             let refused: String = "\(partition): the topic's cleanup.policy does not include delete, or it is a mirror's read-only copy"
             let causes: [ErrorCode: String] = [.requestTimedOut: unstored, .policyViolation: refused]
             failures[partition] = KafkaError(answer.errorCode, causes[answer.errorCode], about: "\(partition)", needs: .delete)

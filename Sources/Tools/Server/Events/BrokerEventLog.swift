@@ -41,7 +41,7 @@ struct BrokerEventLog: BrokerEvents {
       self.log.info("partition deleted", metadata: ["partition": "\(partition)", "topicId": "\(topicID)"])
     case .strayPartition(let path, let reason):
       self.log.warning(
-        "stray partition directory ignored; it may be the only copy of its records: run `apus storage strays`",
+        "stray partition directory ignored; it may be the only copy of its records: run `apus storage strays DIRECTORY`",
         metadata: ["path": "\(path)", "reason": "\(reason)"])
     case .becameLeader(let partition, let epoch, let logEndOffset, let highWatermark):
       self.log.debug(

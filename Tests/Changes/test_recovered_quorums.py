@@ -143,3 +143,18 @@ def test_an_earlier_suspect_does_not_lead_without_the_elr(brokers):
     cluster.restart(2)
     cluster.apus("cluster", "elect", "--unclean", "--all")
     cluster.expect_records(OLD + NEW)
+
+
+def test_the_current_log_was_emptied_after_an_unclean_election(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2])
+    cluster.stop(2)
+    cluster.write(NEW)
+    cluster.stop(1)
+    cluster.restart(2)
+    cluster.apus("cluster", "elect", "--unclean", "--all")
+    cluster.write(["after:value"])
+    assert requests.delete_records(cluster.nodes[2], len(OLD) + 1) is None
+    recover_quorum(cluster)
+    cluster.restart(1, 2, 3)
+    assert cluster.elected_leader() != 1

@@ -11,6 +11,9 @@ import Testing
     for node in [1, 2, 3] as [Int32] { try old.addBroker(node) }
     let id = try old.createTopic("t", replicas)
     try old.alter(id, [1])
+    var secondEpoch = PartitionChange()
+    secondEpoch.leader = NodeID(1)
+    old.commit([.partitionChange(id, secondEpoch)])
     var harness = MachineHarness()
     harness.commit(try #require(RecoveredMetadata.records(of: old.image)))
     return (harness, id)
@@ -63,6 +66,15 @@ import Testing
 
   @Test func aLongerLogOfAnEarlierEpochDoesNotReplaceAnEmptiedOne() throws {
     #expect(try !Self.compared(([0: 105], 0, 100), ([1: 101], 101, 101), ([1: 101], 101, 101)).hasLeader)
+  }
+
+  @Test func anEmptiedLogOfALaterEpochHandsOverItsStart() throws {
+    let partition = try Self.compared(([0: 105], 0, 100), ([1: 100], 100, 100), ([1: 100], 100, 100))
+    #expect(partition.leader == NodeID(1) && partition.electedLogStart == Offset(100))
+  }
+
+  @Test func anEpochThatTheMetadataLacksMayHaveBegunWithAnUncleanElection() throws {
+    #expect(try !Self.compared(([0: 105], 0, 105), ([0: 100, 2: 101], 0, 100), ([0: 100], 0, 100)).hasLeader)
   }
 
   @Test func aDeletionInAnotherHistoryDeletesNothing() throws {

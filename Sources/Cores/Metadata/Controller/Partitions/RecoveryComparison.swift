@@ -11,16 +11,21 @@ struct RecoveryComparison {
   let ends: [LogEnd]
   /// Commits before this leader epoch may have been given up.
   let lossEpoch: LeaderEpoch
+  /// The last leader epoch in the recovered metadata. A later one may have begun with an unclean election.
+  let knownEpoch: LeaderEpoch
 
-  /// The logs that may lead, best first. Of equal ones, that which has deleted most.
+  /// The logs that may lead, best first. Of equal ones, that which has deleted most, and then one that has lost no segment.
   var candidates: [LogEnd] {
     self.ends.filter { log in self.ends.allSatisfy { self.supersedes(log, $0) } }
-      .ordered { ($0.recordedStart, $0.leaderEpoch) > ($1.recordedStart, $1.leaderEpoch) }
+      .ordered { ($0.recordedStart, $0.leaderEpoch, $1.startOffset) > ($1.recordedStart, $1.leaderEpoch, $0.startOffset) }
   }
 
   /// Below this offset, a replica has deleted the same records that `leader` has.
   func logStart(for leader: LogEnd) -> Offset {
-    let related: [LogEnd] = self.ends.filter { Self.commonEnd(leader, $0) ?? .zero >= $0.recordedStart }
+    let related: [LogEnd] = self.ends.filter { other in
+      Self.commonEnd(leader, other) ?? .zero >= other.recordedStart
+        || (other.leaderEpoch == .unknown && other.reachedEpoch >= leader.reachedEpoch && other.endOffset <= leader.endOffset)
+    }
     return related.map(\.recordedStart).reduce(leader.startOffset, max)
   }
 
@@ -32,7 +37,9 @@ struct RecoveryComparison {
 
   /// Whether `other` has no committed record that `log` lacks.
   private func supersedes(_ log: LogEnd, _ other: LogEnd) -> Bool {
+    if self.isAbandoned(log, beside: other) { return false }
     if other.leaderEpoch == .unknown { return self.supersedes(log, empty: other) }
+    if other.leaderEpoch > max(self.knownEpoch, log.reachedEpoch), log.reachedEpoch != .unknown { return false }
     let isCurrent: Bool = log.committedEpoch >= self.lossEpoch
     if let common = Self.commonEnd(log, other), common >= other.endOffset || (isCurrent && log.highWatermark > common) { return true }
     if isCurrent, log.committedEpoch > other.leaderEpoch { return true }
@@ -42,9 +49,15 @@ struct RecoveryComparison {
 
   /// All records of an emptied log were committed. A longer log may have parted from them, and would revive those before.
   private func supersedes(_ log: LogEnd, empty other: LogEnd) -> Bool {
-    if other.endOffset == .zero || (other.reachedEpoch < self.lossEpoch && log.reachedEpoch >= self.lossEpoch) { return true }
-    guard other.endOffset <= log.endOffset else { return false }
-    return log.highWatermark >= other.endOffset || (other.reachedEpoch != .unknown && log.reachedEpoch >= other.reachedEpoch)
+    if other.endOffset <= log.startOffset || self.isAbandoned(other, beside: log) { return true }
+    // Without an epoch, nothing shows whether its deletion applies to this log.
+    guard other.endOffset <= log.endOffset, other.reachedEpoch != .unknown else { return false }
+    return log.highWatermark >= other.endOffset || log.reachedEpoch >= other.reachedEpoch
+  }
+
+  /// Whether only `other` has followed the last election that may have lost records.
+  private func isAbandoned(_ log: LogEnd, beside other: LogEnd) -> Bool {
+    log.reachedEpoch != .unknown && log.reachedEpoch < self.lossEpoch && other.reachedEpoch >= self.lossEpoch
   }
 
   /// Up to where two logs are the same. Nil if they report no common epoch.

@@ -42,7 +42,9 @@ struct ReplicaComparison {
     let awaited: [NodeID] = self.partition.awaitedReplicas
     guard !awaited.isEmpty, awaited.allSatisfy(self.hasReported) else { return nil }
     let ends: [LogEnd] = self.ends.filter { awaited.contains($0.replica) }
-    let logs: RecoveryComparison = .init(ends: ends, lossEpoch: max(self.partition.uncleanLeaderEpoch, self.resyncEpoch))
+    let logs: RecoveryComparison = .init(
+      ends: ends, lossEpoch: max(self.partition.uncleanLeaderEpoch, self.resyncEpoch),
+      knownEpoch: LeaderEpoch(self.partition.leaderEpoch.rawValue - RecoveredMetadata.epochGap))
     let ranked: [LogEnd] = mutates(self.state.mutant, .recoveryRanksByEpoch) ? Self.best(ends).map { [$0] } ?? [] : logs.candidates
     guard let best = ranked.first(where: { log in !self.ends.contains { self.knowsCommit($0, missingFrom: log) } }) else { return nil }
     let start: Offset = logs.logStart(for: best)
@@ -138,7 +140,8 @@ struct ReplicaComparison {
     if !mutates(self.state.mutant, .awaitsResyncedRecords) { lossEpoch = max(lossEpoch, self.resyncEpoch) }
     // A former member has followed the last unclean election, but may not have applied a resync. After a recovery, none is known.
     let isMember: Bool =
-      self.partition.awaitedReplicas.isEmpty ? self.partition.formerMembers.contains(witness.replica) : witness.reachedEpoch >= lossEpoch
+      self.partition.awaitedReplicas.isEmpty
+      ? self.partition.formerMembers.contains(witness.replica) : witness.reachedEpoch >= lossEpoch || witness.reachedEpoch == .unknown
     let isCurrent: Bool = witness.leaderEpoch == .unknown && self.resyncEpoch == .unknown && isMember
     if witness.committedEpoch < lossEpoch, !isCurrent { return false }
     return witness.highWatermark > other.endOffset || (witness.committedEpoch > other.leaderEpoch && other.leaderEpoch != .unknown)

@@ -19,7 +19,7 @@ extension PartitionLog {
   public var hasRecentEnds: Bool { self.producers.hasRecentEnds }
 
   /// Damage that the producer state was rebuilt without. A transaction whose marker it hides stays open until it is repaired.
-  public var skippedDamage: StorageError? { self.producers.skippedDamage }
+  public var skippedDamage: StorageError? { self.producers.skippedDamage(from: self.logStartOffset) }
 
   /// Markers below the high watermark stay.
   public mutating func forgetEnds(below highWatermark: Offset) { self.producers.forgetEnds(below: highWatermark) }
@@ -27,7 +27,7 @@ extension PartitionLog {
   /// The aborted transactions of which a reader of `offset..<end` may meet records, by the order of their markers.
   public mutating func abortedTransactions(from offset: Offset, upTo end: Offset) throws(StorageError) -> [AbortedTransaction] {
     let aborted: [AbortedTransaction] = try self.segments.abortedTransactions(from: offset, upTo: end)
-    try self.producers.requireCertain(aborted)
+    try self.producers.requireCertain(aborted, from: self.logStartOffset)
     return aborted
   }
 }

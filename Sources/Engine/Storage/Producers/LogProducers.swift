@@ -24,10 +24,8 @@ struct LogProducers: Sendable {
 
   var snapshots: ProducerSnapshots
   private var table: Table
-  /// The table lacks damaged batches of the segment with this base offset. It is rebuilt once that segment is repaired.
-  private var incompleteFrom: Offset?
-  /// Where the rebuild skipped damage, which may have been the marker of any open transaction. At most one for each segment.
-  private var skipped: [(offset: Offset, cause: StorageError)] = []
+  /// The table may lack these batches. It is rebuilt once one of their segments is repaired.
+  private var skipped: SkippedDamage = .init()
   /// Transactions whose markers are not known to be committed, in the order of the markers.
   private var recentEnds: [EndedTransaction] = []
   private let store: LogDirectory
@@ -103,12 +101,14 @@ struct LogProducers: Sendable {
     return first
   }
 
-  var skippedDamage: StorageError? { self.skipped.first?.cause }
+  /// Of the damage that the table was rebuilt without, the first that is not below `start`.
+  func skippedDamage(from start: Offset) -> StorageError? { self.skipped.cause(within: start..<Offset(.max)) }
 
   /// Throws the damage that lies within one of these. If that was a commit marker, the records before it were not aborted.
-  func requireCertain(_ transactions: [AbortedTransaction]) throws(StorageError) {
-    for (offset, cause) in self.skipped where transactions.contains(where: { $0.firstOffset < offset && offset < $0.lastOffset }) {
-      throw cause
+  func requireCertain(_ transactions: [AbortedTransaction], from start: Offset) throws(StorageError) {
+    if self.skipped.isEmpty { return }
+    for each in transactions where max(each.firstOffset, start) < each.lastOffset {
+      if let cause = self.skipped.cause(within: max(each.firstOffset, start) + 1..<each.lastOffset) { throw cause }
     }
   }
 
@@ -129,7 +129,7 @@ struct LogProducers: Sendable {
   /// A snapshot of the log's end, for `snapshots.add`. Nil if there is one already, or if the table is incomplete: that must not outlive
   /// the process.
   mutating func snapshotAtEnd(of segments: inout LocalSegments) throws(StorageError) -> ProducerSnapshots.Pending? {
-    guard self.snapshots.newest != segments.endOffset, self.incompleteFrom == nil else { return nil }
+    guard self.snapshots.newest != segments.endOffset, self.skipped.isEmpty else { return nil }
     return .init(offset: segments.endOffset, bytes: ProducerSnapshot.encode(try self.table(of: &segments)))
   }
 
@@ -162,7 +162,7 @@ struct LogProducers: Sendable {
 
   /// The segments from `start` to below `end` were replaced. Rebuilds the table if it lacked their damaged batches, and blocks then.
   mutating func noteReplacement(from start: Offset, upTo end: Offset, in segments: inout LocalSegments) throws(StorageError) {
-    if let incomplete = self.incompleteFrom, start <= incomplete, incomplete < end { try self.rebuild(from: &segments) }
+    if self.skipped.hasSegment(in: start..<end) { try self.rebuild(from: &segments) }
   }
 
   /// The aborted transactions whose markers a segment has, by the markers themselves. Blocks: it reads the segment, and those before it if
@@ -182,8 +182,7 @@ struct LogProducers: Sendable {
     // The earlier entries were synced before the snapshot was written.
     for index in replayed { try self.cutTransactionIndex(of: index, to: table.endOffset, in: &segments) }
     self.recentEnds = []
-    self.incompleteFrom = nil
-    self.skipped = []
+    self.skipped = SkippedDamage()
     for end in try self.replay(replayed, of: &segments, into: &table, passesDamage: true, known: known) { self.note(end, &segments) }
     table.advance(to: segments.endOffset)
     return table
@@ -198,18 +197,21 @@ struct LogProducers: Sendable {
 
   /// Takes the batches from the table's end on into it, up to the end of the last of the segments. Returns the transactions that ended.
   ///
-  /// - Parameter passesDamage: skips what cannot be read, and remembers that in `incompleteFrom`.
-  /// - Parameter known: from the transaction indexes, in the order of their markers. After damage they count instead of the batches.
+  /// - Parameter passesDamage: skips what cannot be read, and remembers that in `skipped`.
+  /// - Parameter known: from the transaction indexes, in the order of their markers. Near damage they count instead of the batches.
   private mutating func replay(
     _ indices: Range<Int>, of segments: inout LocalSegments, into table: inout ProducerTable, passesDamage: Bool = false,
     known: [AbortedTransaction] = []
   ) throws(StorageError) -> [ReplayedEnd] {
     var ends: [ReplayedEnd] = []
     var aborts: ArraySlice<AbortedTransaction> = known[...]
-    func takeAborts(below offset: Offset) -> ArraySlice<AbortedTransaction> {
-      let taken: ArraySlice<AbortedTransaction> = aborts.prefix { $0.lastOffset < offset }
-      aborts = aborts.dropFirst(taken.count)
-      return taken
+    func restoreAborts(below offset: Offset, in segment: Int, openSince: Offset? = nil) {
+      while let aborted = aborts.first, aborted.lastOffset < offset {
+        aborts.removeFirst()
+        let first: Offset = min(aborted.firstOffset, openSince ?? aborted.lastOffset, aborted.lastOffset)
+        guard self.skipped.cause(within: first..<aborted.lastOffset + 1) != nil else { continue }
+        ends.append(Self.restore(aborted, in: &table, segment: segment))
+      }
     }
     let start = table.endOffset
     for index in indices where segments[index].byteCount > 0 {
@@ -221,37 +223,34 @@ struct LogProducers: Sendable {
         }
       }
       var batches = try SurvivingBatches(of: segments[index], from: position, passesDamage: passesDamage)
-      var damagedAt: Offset?
+      let base: Offset = segments[index].baseOffset
       let damage: StorageError = .corrupt(path: segments[index].log.path, position: position, reason: "a batch from here on is invalid")
       while let (header, place) = try segments.next(&batches, in: index) {
-        if batches.hasPassedDamage, header.nextOffset > start { damagedAt = damagedAt ?? table.endOffset }
+        let followsDamage: Bool = place != position
+        position = place + Int64(header.totalByteCount)
         if header.nextOffset <= start { continue }
-        // One flipped bit can turn a commit into an abort. Logs without transactions are spared the reading.
-        let decides: Bool = header.attributes.isControl || header.attributes.isTransactional || !known.isEmpty
-        let batch: ByteBuffer? = decides ? try segments[index].batch(header, at: place) : nil
-        guard batch?.withUnsafeReadableBytes({ BatchChecksum.matches(header, $0) }) ?? true else {
-          guard passesDamage else { throw damage }
-          damagedAt = damagedAt ?? table.endOffset
-          continue
+        if followsDamage { self.skipped.add(from: table.endOffset, through: header.baseOffset + -1, segment: base, cause: damage) }
+        // One flipped bit can turn a commit into an abort, or take a batch out of its transaction.
+        let isTransactional: Bool = header.attributes.isControl || header.attributes.isTransactional
+        let isChecked: Bool = isTransactional || header.producerID.rawValue >= 0 || !known.isEmpty
+        let batch: ByteBuffer? = isChecked ? try segments[index].batch(header, at: place) : nil
+        if batch?.withUnsafeReadableBytes({ BatchChecksum.matches(header, $0) }) == false {
+          guard passesDamage || !isTransactional else { throw damage }
+          if passesDamage { self.skipped.add(from: table.endOffset, through: header.baseOffset, segment: base, cause: damage) }
+          if isTransactional { continue }
         }
-        let hasPassedDamage: Bool = damagedAt != nil || self.incompleteFrom != nil
-        for aborted in takeAborts(below: header.baseOffset) where hasPassedDamage {
-          ends.append(Self.restore(aborted, in: &table, segment: index))
-        }
+        restoreAborts(below: header.baseOffset, in: index)
         let end = self.store.makes(.forgetsMarkers) ? nil : batch.flatMap { TransactionEnd(header, batch: $0) }
         let ended: EndedTransaction? = table.record(ProducerBatch(header, end: end), at: segments[index].lastTouched)
-        for aborted in takeAborts(below: header.nextOffset) where hasPassedDamage {
-          ends.append(Self.restore(aborted, in: &table, segment: index))
-        }
+        restoreAborts(below: header.nextOffset, in: index, openSince: ended?.firstOffset)
         if let ended, ends.last?.transaction.lastOffset != ended.lastOffset {
           ends.append(ReplayedEnd(transaction: ended, segment: index, firstOpenTransactionOffset: table.firstOpenTransactionOffset))
         }
       }
-      guard damagedAt != nil || batches.hasPassedDamage else { continue }
-      self.skipped.removeAll { $0.cause.damagedFile == damage.damagedFile }
-      self.skipped.append((damagedAt ?? table.endOffset, damage))
-      self.incompleteFrom = self.incompleteFrom ?? segments[index].baseOffset
-      for aborted in takeAborts(below: segments.endOffset(of: index)) { ends.append(Self.restore(aborted, in: &table, segment: index)) }
+      if batches.hasPassedDamage, position != segments[index].byteCount {
+        self.skipped.add(from: table.endOffset, through: segments.endOffset(of: index) + -1, segment: base, cause: damage)
+      }
+      restoreAborts(below: segments.endOffset(of: index), in: index)
     }
     return ends
   }

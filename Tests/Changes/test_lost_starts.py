@@ -8,9 +8,9 @@ from changing_cluster import OLD
 from single_requests import TOPIC
 
 
-@pytest.mark.parametrize("damage", ["deleted", "emptied"])
-def test_a_lost_checkpoint(brokers, damage):
-    cluster = brokers(2)
+@pytest.mark.parametrize("damage, policy", [("deleted", "fsync"), ("emptied", "fsync"), ("emptied", "os")])
+def test_a_lost_checkpoint(brokers, damage, policy):
+    cluster = brokers(2, {"flush.policy": policy})
     cluster.create_topic([1])
     assert requests.delete_records(cluster.nodes[1], 50) is None
     cluster.kill(1)

@@ -19,7 +19,7 @@ struct CheckpointCopy: Sendable {
 
   /// Nil if it is missing or corrupt.
   ///
-  /// - Parameter isCurrent: false if Kafka or an earlier release may have run here. They do not update the copy, so it is removed.
+  /// - Parameter isCurrent: false if an earlier release has run here. It does not update the copy, so that is removed.
   func read(isCurrent: Bool) throws(StorageError) -> [TopicPartition: Offset]? {
     try onDisk { () throws(DiskError) -> [TopicPartition: Offset]? in
       if isCurrent { return try SmallFile.readText(self.path, on: self.disk).flatMap(CheckpointText.offsets) }

@@ -96,7 +96,7 @@ public final class LogDirectory: Sendable {
       }
     }
     let checkpoints = try CheckpointStore(
-      disk: disk, names: names, isInDoubt: markerText == nil, isCopyCurrent: synced.map(LogDirectoryFile.listsUnsynced) == true,
+      disk: disk, names: names, isInDoubt: markerText == nil, isCopyCurrent: synced.map(LogDirectoryFile.listsUnsynced) ?? true,
       notices: &notices)
     let external = try onDisk { () throws(DiskError) in try ExternalPartitions(names, on: disk) }
     let files = OpenFileCache(disk: disk, limit: openFilesMax, frames: frames)

@@ -13,7 +13,9 @@ extension KafkaDirectory {
     for name in LogDirectoryFile.writeAheadLogs + [LogDirectoryFile.pendingWriteAhead, LogDirectoryFile.synced] {
       try SegmentReplacement.remove(self.path + "/" + name, self.disk)
     }
-    try SegmentReplacement.remove(self.path + "/" + LogDirectoryFile.removedTombstones, self.disk)
+    for name in [LogDirectoryFile.removedTombstones, LogDirectoryFile.tombstonesCopy, LogDirectoryFile.logStartCopy] {
+      try SegmentReplacement.remove(self.path + "/" + name, self.disk)
+    }
     try self.forEachPartition { partition throws(DiskError) in try self.prepare(partition) }
     try self.rewriteCheckpoints()
     try self.disk.syncDirectory(self.path)

@@ -200,8 +200,9 @@ final class SharePartition: Expirable {
   }
 
   private func lastLoss() -> LogLoss? {
-    let epoch: LeaderEpoch = self.services.states.lossEpoch(of: self.key.partition)
-    guard epoch != .unknown, epoch <= self.leaderEpoch else { return nil }
+    // A later loss hides an earlier one, which this read may still have to apply.
+    let epoch: LeaderEpoch = min(self.services.states.lossEpoch(of: self.key.partition), self.leaderEpoch)
+    guard epoch != .unknown else { return nil }
     let starts: [LogLoss.EpochStart] = self.log.state.withLock { state in
       // This leader's epoch has no entry before its first record.
       state.log.leaderEpochs.entries.map { .init($0.epoch, at: $0.startOffset) } + [.init(self.leaderEpoch, at: state.log.logEndOffset)]

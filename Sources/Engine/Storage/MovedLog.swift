@@ -27,7 +27,9 @@ public struct MovedLog {
   static func markUnlisted(in store: LogDirectory) {
     guard store.wasClosedCleanly || !store.checkpoints.hadFiles else { return }
     for entry in (try? store.disk.list(store.path)) ?? [] where entry.kind == .directory {
-      guard let partition = LogFileName.partition(ofDirectory: entry.name), !store.checkpoints.lists(partition),
+      // Without the files, only a `CheckpointCopy` can list a log, and that says nothing of its gaps.
+      guard let partition = LogFileName.partition(ofDirectory: entry.name),
+        !store.checkpoints.hadFiles || !store.checkpoints.lists(partition),
         partition.topic != TopicName.clusterMetadata, (try? store.topicID(of: partition)) != nil
       else { continue }
       let log: MovedLog = MovedLog(partition, in: store, others: [])
@@ -61,8 +63,12 @@ public struct MovedLog {
         // The checkpoints vouch for the files, and `mv` does not sync what it copies.
         if !self.store.syncFileSystem() { try onDisk { () throws(DiskError) in try self.store.syncFiles(of: self.partition) } }
         (entries, notice) = (source.checkpoints.entries(of: self.partition), .checkpointsMoved(path: self.path, from: source.path))
-      } else if !isListed, let gapsEnd = try self.gapsEndIfForeign(isKnown: isForeign || marked != nil, isCompacted: isCompacted) {
-        (entries, notice) = (CheckpointStore.entries(ofForeignLogWithGapsBelow: gapsEnd), .checkpointsMissing(path: self.path))
+      } else if !isListed || marked != nil,
+        let gapsEnd = try self.gapsEndIfForeign(isKnown: isForeign || marked != nil, isCompacted: isCompacted)
+      {
+        let known: [Offset?] = self.store.checkpoints.entries(of: self.partition)
+        entries = zip(CheckpointStore.entries(ofForeignLogWithGapsBelow: gapsEnd), known).map { $0 ?? $1 }
+        notice = .checkpointsMissing(path: self.path)
       }
       if let entries { try self.writeMarker(entries) }
     }

@@ -33,9 +33,11 @@ import Testing
       try harness.run(registration)
       try harness.unfence(node)
       let last = try #require(log.epochs.last)
+      // An emptied log has no committed record to take an epoch from.
+      let committedEpoch = log.committed > log.start ? log.epochs.first { $0.value >= log.committed }?.key : nil
       var end = UncleanElections.LogEnd(
         NodeID(node), leaderEpoch: LeaderEpoch(log.start == last.value ? -1 : last.key), endOffset: Offset(last.value),
-        highWatermark: Offset(log.committed), committedEpoch: LeaderEpoch(log.epochs.first { $0.value >= log.committed }?.key ?? -1))
+        highWatermark: Offset(log.committed), committedEpoch: LeaderEpoch(committedEpoch ?? -1))
       for (epoch, offset) in log.epochs { end.epochEnds[LeaderEpoch(epoch)] = Offset(offset) }
       end.startOffset = Offset(log.start)
       ends.append(end)

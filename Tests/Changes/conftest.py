@@ -28,6 +28,8 @@ def brokers(tmp_path, request, fault_library):
 
     def start(count, settings=None, **more):
         request.node.cluster = ChangingCluster(tmp_path, count, fault_library, settings, **more)
+        # Pytest keeps every test's node. With the cluster's descriptors, a worker would soon have too many for `select`.
+        request.addfinalizer(lambda: vars(request.node).pop("cluster", None))
         request.addfinalizer(request.node.cluster.end)
         return request.node.cluster.__enter__()
 

@@ -159,3 +159,54 @@ def test_offsets_that_a_power_loss_frees(cluster, is_reset):
         reset(cluster, "--to-offset", len(OLD) + 6)
     expected = later[6:] if is_reset else later
     assert work(cluster, len(expected), seconds=20) == expected
+
+
+def test_an_unclean_election_brings_back_an_older_tail(cluster):
+    place_coordinators(cluster)
+    later = [f"later-{number}:value" for number in range(8)]
+    cluster.create_topic([1, 2])
+    cluster.lose_leader_with(NEW)
+    cluster.write(later)
+    reset(cluster)
+    assert work(cluster, len(OLD + later)) == OLD + later
+    cluster.stop(2)
+    cluster.restart(1)
+    cluster.apus("cluster", "elect", "--unclean", "--topic", TOPIC)
+    assert work(cluster, len(NEW)) == NEW
+
+
+def test_a_recovery_cuts_the_corrupt_tail_of_an_only_replica(cluster):
+    place_coordinators(cluster)
+    later = [f"later-{number}:value" for number in range(8)]
+    cluster.create_topic([1])
+    cluster.write(NEW)
+    reset(cluster)
+    assert work(cluster, len(OLD + NEW)) == OLD + NEW
+    cluster.kill(1)
+    (segment,) = cluster.segments(1)
+    segment.write_bytes(segment.read_bytes().replace(b"new-4", b"new-x"))
+    cluster.restart(1)
+    cluster.write(later)
+    assert work(cluster, len(later)) == later
+
+
+def test_a_late_deletion_outlasts_the_group_coordinator_and_its_records(cluster, request):
+    relay = LateRequest(cluster, DELETE_STATE)
+    request.addfinalizer(relay.server_close)
+    compacted = {"cleanup.policy": "compact", "segment.bytes": 4_096}
+    assert requests.create_topic(cluster.informed, [3, 1], compacted, name="__consumer_offsets")[0] is None
+    assert requests.create_topic(cluster.informed, [2], name="__share_group_state")[0] is None
+    cluster.wait_for_metadata()
+    cluster.create_topic([1])
+    reset(cluster)
+    assert work(cluster, len(OLD)) == OLD
+    cluster.apus("group", "delete", GROUP)
+    for offset in range(300):
+        assert requests.commit_offset(cluster.nodes[3], "filler", offset) is None
+    cluster.wait_for(lambda: 0 < cluster.log_bytes(1, "__consumer_offsets").count(b"filler") < 150, "compaction")
+    cluster.stop(3)
+    reset(cluster)
+    assert work(cluster, len(OLD)) == OLD
+    relay.deliver()
+    cluster.write(NEW)
+    assert work(cluster, len(NEW)) == NEW

@@ -56,11 +56,48 @@ struct ShareStateTests {
     let story = QueueStory()
     let done = [StateBatch(offsets(7..<10), .acknowledged, deliveryCount: 1)]
     _ = try story.ask(.write(ShareState(stateEpoch: 1, leaderEpoch: LeaderEpoch(1), startOffset: Offset(5), batches: done))).get()
-    let loss = LogLoss(in: LeaderEpoch(4), epochs: [.init(LeaderEpoch(1), at: .zero), .init(LeaderEpoch(4), at: Offset(logEnd))])
-    let state = try story.ask(.read(LeaderEpoch(4), after: loss)).get()
+    let loss = Self.history([1: 0, 4: logEnd], lossEpoch: 4)
+    let state = try story.ask(.read(LeaderEpoch(4), of: loss)).get()
     #expect(state.startOffset == Offset(start) && state.batches.map(\.range) == finished.map { offsets($0) })
     _ = try story.ask(.write(ShareState(stateEpoch: 1, leaderEpoch: LeaderEpoch(4), startOffset: Offset(20)))).get()
-    #expect(try story.ask(.read(LeaderEpoch(5), after: loss)).get().startOffset == Offset(20), "the loss applies once")
+    let next = Self.history([1: 0, 4: logEnd, 5: 20], lossEpoch: 4)
+    #expect(try story.ask(.read(LeaderEpoch(5), of: next)).get().startOffset == Offset(20), "the loss applies once")
+  }
+
+  private static func history(_ starts: KeyValuePairs<Int32, Int64>, lossEpoch: Int32 = -1) -> EpochHistory {
+    EpochHistory(starts.map { .init(LeaderEpoch($0.key), at: Offset($0.value)) }, lossEpoch: LeaderEpoch(lossEpoch))
+  }
+
+  /// The group has finished the offsets up to 50 in a log whose epochs 2 and 4 begin at 10 and 30.
+  private static func start(in history: EpochHistory, isReset: Bool = false) throws -> Int64 {
+    let story = QueueStory()
+    _ = try story.ask(.read(LeaderEpoch(4), of: Self.history([2: 10, 4: 30]))).get()
+    _ = try story.ask(.write(ShareState(stateEpoch: 1, leaderEpoch: LeaderEpoch(4), startOffset: Offset(50)))).get()
+    if isReset { _ = try story.ask(.initialize(stateEpoch: 2, startOffset: Offset(70))).get() }
+    return try story.ask(.read(try #require(history.starts.last).epoch, of: history)).get().startOffset.rawValue
+  }
+
+  @Test func progressIsCutWhereTheLogsPart() throws {
+    #expect(try Self.start(in: Self.history([2: 10, 4: 30, 5: 50])) == 50, "the same log")
+    #expect(try Self.start(in: Self.history([5: 90])) == 50, "after retention")
+    #expect(try Self.start(in: Self.history([2: 10, 4: 30, 5: 45])) == 45, "a tail was cut without an unclean election")
+    #expect(try Self.start(in: Self.history([2: 10, 5: 60], lossEpoch: 5)) == 30, "an older tail is back")
+    #expect(try Self.start(in: Self.history([2: 10, 3: 20, 5: 60], lossEpoch: 5)) == 20, "another branch")
+    #expect(try Self.start(in: Self.history([3: 20, 5: 60], lossEpoch: 5)) == 10, "no common epoch")
+    #expect(try Self.start(in: Self.history([2: 10, 4: 30, 5: 50, 6: 80]), isReset: true) == 70, "a reset in a later epoch")
+    let long = EpochHistory((5..<100).map { .init(LeaderEpoch(Int32($0)), at: Offset(Int64($0 + 40))) }, lossEpoch: LeaderEpoch(5))
+    #expect(try Self.start(in: long) == 0, "the history does not reach back to the loss")
+  }
+
+  @Test func onlyThePresentGroupCoordinatorIsObeyed() {
+    let story = QueueStory()
+    let (before, sender) = (story.records, LeaderEpoch(3))
+    for request in [
+      ShareStateRequest.delete(throughEpoch: 9, sender: sender), .initialize(stateEpoch: 9, startOffset: .zero, sender: sender),
+    ] {
+      #expect(throws: ApiError.self) { try story.ask(request).get() }
+    }
+    #expect(story.records == before)
   }
 
   @Test func theLogIsPrunedByLengthAndByTime() {

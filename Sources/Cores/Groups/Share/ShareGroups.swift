@@ -22,6 +22,8 @@ struct ShareGroups<Token: Sendable>: Sendable {
   private var pending: [ExactName: Pending] = [:]
   /// The last epochs of deleted groups. A leader may still have such a group's state, and would take the same epoch for the same state.
   private var deletedEpochs: [ExactName: Int32] = [:]
+  /// The highest of those that did not fit.
+  private var forgottenEpoch: Int32?
   private static var deletedCountMax: Int { 1_000 }
 
   func contains(_ id: String) -> Bool { !self.groups.isEmpty && self.groups[id] != nil }
@@ -48,13 +50,15 @@ struct ShareGroups<Token: Sendable>: Sendable {
 
   private mutating func noteDeletion(of id: String) {
     guard let epoch = self.groups[id]?.epoch, epoch < 1 << 29 else { return }
-    if self.deletedEpochs.count >= Self.deletedCountMax { self.deletedEpochs = [:] }
+    if self.deletedEpochs.count >= Self.deletedCountMax {
+      self.forgottenEpoch = exchange(&self.deletedEpochs, with: [:]).values.reduce(self.forgottenEpoch ?? 0, max)
+    }
     self.deletedEpochs[id] = epoch
   }
 
   private func newGroup(_ id: String) -> ShareGroup {
     var group: ShareGroup = ShareGroup(id: id)
-    if let epoch = self.deletedEpochs[id] { group.replay(.epoch(epoch)) }
+    if let epoch = self.deletedEpochs[id] ?? self.forgottenEpoch { group.replay(.epoch(epoch)) }
     return group
   }
 

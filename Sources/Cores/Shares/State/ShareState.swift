@@ -63,6 +63,8 @@ public struct ShareState: Equatable, Sendable {
   public private(set) var startOffset: Offset
   /// How many records after the start offset are finished, or -1.
   public var finishedCount: Int32
+  /// Of the log that the offsets refer to; see `EpochHistory`.
+  public var epochStarts: [EpochHistory.Start] = []
   private var deliveries: OffsetRuns<Delivery> = OffsetRuns()
 
   public init(

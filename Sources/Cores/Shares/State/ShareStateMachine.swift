@@ -4,13 +4,22 @@ import Model
 /// A request to a share coordinator, about one share partition.
 public enum ShareStateRequest: Equatable, Sendable {
   /// `id` is the same in a retry. Kafka and earlier releases send 0. A sender with IDs also raises the state epoch for every reset.
-  case initialize(stateEpoch: Int32, startOffset: Offset, deliveries: [Int64] = [], id: UInt64 = 0)
+  /// `sender` is the leader epoch of the group's coordinator.
+  case initialize(stateEpoch: Int32, startOffset: Offset, deliveries: [Int64] = [], id: UInt64 = 0, sender: LeaderEpoch = .unknown)
   /// Also fences the leaders of earlier epochs.
-  case read(LeaderEpoch, after: LogLoss? = nil)
+  case read(LeaderEpoch, of: EpochHistory = EpochHistory())
   case write(ShareState)
   /// State of a later epoch stays, because this request is late. Kafka and earlier releases name no epoch.
-  case delete(throughEpoch: Int32 = .max)
+  case delete(throughEpoch: Int32 = .max, sender: LeaderEpoch = .unknown)
   case summary
+
+  /// Unknown unless a group coordinator has sent the request, and says so.
+  public var sender: LeaderEpoch {
+    switch self {
+    case .initialize(_, _, _, _, let sender), .delete(_, let sender): sender
+    case .read, .write, .summary: .unknown
+    }
+  }
 }
 
 /// Only `read` and `summary` return a state with content.
@@ -80,10 +89,14 @@ public struct ShareStateMachine<Token: Sendable>: Sendable {
   public mutating func begin(now: Instant, time: Timestamp, into effects: inout [Effect]) { self.schedulePruning(now) }
 
   /// - Parameter leaderEpoch: of the key's partition. The offset of a reset refers to the log of that epoch.
+  /// - Parameter groupCoordinator: its leader epoch. A new one can use a deleted group's epochs again, so only the present one is obeyed.
   public mutating func handle(
-    _ request: ShareStateRequest, _ key: SharePartitionKey, _ token: Token, leaderEpoch: LeaderEpoch = LeaderEpoch(0), now: Instant,
-    time: Timestamp, into effects: inout [Effect]
+    _ request: ShareStateRequest, _ key: SharePartitionKey, _ token: Token, leaderEpoch: LeaderEpoch = LeaderEpoch(0),
+    groupCoordinator: LeaderEpoch = .unknown, now: Instant, time: Timestamp, into effects: inout [Effect]
   ) {
+    guard request.sender == .unknown || request.sender == groupCoordinator else {
+      return effects.append(.respond(token, .failure(ApiError(.coordinatorNotAvailable, "the group's coordinator has changed"))))
+    }
     let result: ShareStateResult = self.decide(request, key, leaderEpoch, time, &effects)
     effects.append(.respond(token, result))
     self.schedulePruning(now)
@@ -116,8 +129,8 @@ public struct ShareStateMachine<Token: Sendable>: Sendable {
     let entry: Entry? = self.entries[key]
     switch request {
     case .summary: return .success(entry?.state ?? ShareState())
-    case .delete(let epoch): if let entry, entry.state.stateEpoch <= epoch { self.write(.tombstone(key), &effects) }
-    case .initialize(let epoch, let start, let deliveries, let id):
+    case .delete(let epoch, _): if let entry, entry.state.stateEpoch <= epoch { self.write(.tombstone(key), &effects) }
+    case .initialize(let epoch, let start, let deliveries, let id, _):
       if id != 0, self.applied.contains(Applied(key: key, id: id)) { break }
       if let entry, epoch != -1, epoch < entry.state.stateEpoch { return .failure(ApiError(.fencedStateEpoch)) }
       // A repeated request must not erase the progress since the first.
@@ -133,11 +146,12 @@ public struct ShareStateMachine<Token: Sendable>: Sendable {
         finishedCount: start < .zero ? -1 : 0)
       state.merge(ShareState(startOffset: start, batches: QueueProgress(start: start, deliveries: deliveries).batches))
       self.write(.snapshot(key, snapshotEpoch: entry.map { $0.snapshotEpoch &+ 1 } ?? 0, state, time), &effects)
-    case .read(let epoch, let loss):
+    case .read(let epoch, let history):
       guard let entry else { return .failure(.missingShareState) }
       if epoch < entry.state.leaderEpoch { return .failure(ApiError(.fencedLeaderEpoch)) }
-      if var state = loss?.validEnd(for: entry.state.leaderEpoch).flatMap(entry.state.truncated) {
-        state.leaderEpoch = epoch
+      if !history.starts.isEmpty, entry.state.epochStarts.last?.epoch != epoch {
+        var state: ShareState = history.validEnd(for: entry.state).flatMap(entry.state.truncated) ?? entry.state
+        (state.leaderEpoch, state.epochStarts) = (epoch, history.starts)
         self.write(.snapshot(key, snapshotEpoch: entry.snapshotEpoch &+ 1, state, time), &effects)
         return .success(state)
       }

@@ -92,7 +92,12 @@ final class GroupCoordinators: Sendable {
     }
     guard error == .none else { return report(change.partitions.map { _ in ApiError(error) }) }
     // A commit can end on the thread that syncs the disk.
-    _ = self.node.environment.schedule(after: .zero) { self.shareStates.withLock { $0 }?.apply(change, report) }
+    _ = self.node.environment.schedule(after: .zero) {
+      guard let epoch = self.cache.offsetsPartition(of: change.group).flatMap({ self[$0] })?.partition.ledEpoch else {
+        return report(change.partitions.map { _ in ApiError(.notCoordinator) })
+      }
+      self.shareStates.withLock { $0 }?.apply(change, sender: epoch, report)
+    }
   }
 
   /// Fails the waiting requests of partitions that this broker no longer leads.

@@ -186,7 +186,11 @@ final class SharePartition: Expirable {
     switch effect {
     case .respond(let token, let error): self.state.withLock { $0.confirmations.removeValue(forKey: token) }?.confirm(error)
     case .callCoordinator(var request):
-      if case .read(let epoch, _) = request { request = .read(epoch, after: self.lastLoss()) }
+      if case .read(let epoch, _) = request {
+        // A read without the history would mark the progress as valid for this epoch.
+        guard let history = self.history() else { return self.retire() }
+        request = .read(epoch, of: history)
+      }
       self.services.states.send(group: self.key.group, [(self.key.partition, request)]) { self.handle(.coordinatorResponded($0[0])) }
     case .findStartOffset:
       let now: Instant = self.environment.now()
@@ -199,15 +203,17 @@ final class SharePartition: Expirable {
     }
   }
 
-  private func lastLoss() -> LogLoss? {
-    // A later loss hides an earlier one, which this read may still have to apply.
-    let epoch: LeaderEpoch = min(self.services.states.lossEpoch(of: self.key.partition), self.leaderEpoch)
-    guard epoch != .unknown else { return nil }
-    let starts: [LogLoss.EpochStart] = self.log.state.withLock { state in
+  /// Nil if the log no longer leads.
+  private func history() -> EpochHistory? {
+    let starts: [EpochHistory.Start]? = self.log.state.withLock { state in
+      guard state.role == .leader else { return nil }
+      let all: [EpochHistory.Start] = state.log.leaderEpochs.entries.map { .init($0.epoch, at: $0.startOffset) }
       // This leader's epoch has no entry before its first record.
-      state.log.leaderEpochs.entries.map { .init($0.epoch, at: $0.startOffset) } + [.init(self.leaderEpoch, at: state.log.logEndOffset)]
+      let own: Offset = all.first { $0.epoch >= self.leaderEpoch }?.offset ?? state.log.logEndOffset
+      return all.filter { $0.epoch < self.leaderEpoch } + [.init(self.leaderEpoch, at: own)]
     }
-    return LogLoss(in: epoch, epochs: starts)
+    // A later loss hides an earlier one, which this read may still have to apply.
+    return starts.map { EpochHistory($0, lossEpoch: min(self.services.states.lossEpoch(of: self.key.partition), self.leaderEpoch)) }
   }
 
   var readingLane: UInt64 { self.key.partition.topicID.low &+ UInt64(self.key.partition.partition.rawValue) }

@@ -87,9 +87,16 @@ final class ShareCoordinators: Sendable {
       return .notCoordinator
     }
     guard let leaderEpoch = self.cache.catalog.image.partition(key.partition)?.leaderEpoch else { return .unknownTopicOrPartition }
+    let groupCoordinator: LeaderEpoch = request.sender == .unknown ? .unknown : self.coordinatorEpoch(of: key.group)
     return coordinator.step(mayWrite: request != .summary) { machine, now, time, effects in
-      machine.handle(request, key, reply, leaderEpoch: leaderEpoch, now: now, time: time, into: &effects)
+      machine.handle(
+        request, key, reply, leaderEpoch: leaderEpoch, groupCoordinator: groupCoordinator, now: now, time: time, into: &effects)
     }
+  }
+
+  private func coordinatorEpoch(of group: String) -> LeaderEpoch {
+    guard let id = self.cache.offsetsPartition(of: group) else { return .unknown }
+    return self.cache.catalog.image.topic(InternalTopic.offsets.rawValue)?[id]?.leaderEpoch ?? .unknown
   }
 
   var partitions: [Partition] { self.coordinators.all.map { $0.partition } }

@@ -22,11 +22,14 @@ final class ShareStateClient: Sendable {
     self.peers = BrokerClient("share-state", node: node)
   }
 
-  /// Carries out a group coordinator's change.
-  func apply(_ change: ShareStateChange, _ done: @escaping @Sendable ([ApiError?]) -> Void) {
+  /// Carries out a group coordinator's change. `sender` is its leader epoch.
+  func apply(_ change: ShareStateChange, sender: LeaderEpoch, _ done: @escaping @Sendable ([ApiError?]) -> Void) {
     let items: [ShareStateItem] = change.partitions.map { partition, progress in
-      guard let epoch = change.stateEpoch else { return (partition, .delete(throughEpoch: change.groupEpoch)) }
-      return (partition, .initialize(stateEpoch: epoch, startOffset: progress.start, deliveries: progress.deliveries, id: change.id))
+      guard let epoch = change.stateEpoch else { return (partition, .delete(throughEpoch: change.groupEpoch, sender: sender)) }
+      return (
+        partition,
+        .initialize(stateEpoch: epoch, startOffset: progress.start, deliveries: progress.deliveries, id: change.id, sender: sender)
+      )
     }
     self.send(group: change.group, items) { done($0.map { $0.error }) }
   }

@@ -62,7 +62,8 @@ extension InitializeShareGroupStateRequest: ShareStateMessage {
         (
           .init(topic.topicId, index: $0.partition),
           .initialize(
-            stateEpoch: $0.stateEpoch, startOffset: Offset($0.startOffset), deliveries: $0.deliveries, id: UInt64(bitPattern: $0.requestId))
+            stateEpoch: $0.stateEpoch, startOffset: Offset($0.startOffset), deliveries: $0.deliveries, id: UInt64(bitPattern: $0.requestId),
+            sender: LeaderEpoch($0.coordinatorEpoch))
         )
       }
     }
@@ -70,9 +71,12 @@ extension InitializeShareGroupStateRequest: ShareStateMessage {
 
   init(group: String, _ items: [ShareStateItem]) {
     func entry(_ index: Int32, _ request: ShareStateRequest) -> PartitionData {
-      guard case .initialize(let epoch, let start, let deliveries, let id) = request else { preconditionFailure("mixed requests") }
+      guard case .initialize(let epoch, let start, let deliveries, let id, let sender) = request else {
+        preconditionFailure("mixed requests")
+      }
       return PartitionData(
-        partition: index, stateEpoch: epoch, startOffset: start.rawValue, deliveries: deliveries, requestId: Int64(bitPattern: id))
+        partition: index, stateEpoch: epoch, startOffset: start.rawValue, deliveries: deliveries, requestId: Int64(bitPattern: id),
+        coordinatorEpoch: sender.rawValue)
     }
     self.init(groupId: group, topics: nestByTopic(items, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
   }
@@ -93,19 +97,19 @@ extension ReadShareGroupStateRequest: ShareStateMessage {
   var items: [ShareStateItem] {
     self.topics.flatMap { topic in
       topic.partitions.map { each in
-        let starts: [LogLoss.EpochStart] = each.epochStarts.map { .init(LeaderEpoch($0.epoch), at: Offset($0.startOffset)) }
-        let loss: LogLoss? = each.lossEpoch < 0 ? nil : LogLoss(in: LeaderEpoch(each.lossEpoch), epochs: starts)
-        return (TopicIDPartition(topic.topicId, index: each.partition), .read(LeaderEpoch(each.leaderEpoch), after: loss))
+        let starts: [EpochHistory.Start] = each.epochStarts.map { .init(LeaderEpoch($0.epoch), at: Offset($0.startOffset)) }
+        let history: EpochHistory = EpochHistory(starts, lossEpoch: LeaderEpoch(each.lossEpoch))
+        return (TopicIDPartition(topic.topicId, index: each.partition), .read(LeaderEpoch(each.leaderEpoch), of: history))
       }
     }
   }
 
   init(group: String, _ items: [ShareStateItem]) {
     func entry(_ index: Int32, _ request: ShareStateRequest) -> PartitionData {
-      guard case .read(let epoch, let loss) = request else { preconditionFailure("mixed requests") }
+      guard case .read(let epoch, let history) = request else { preconditionFailure("mixed requests") }
       return PartitionData(
-        partition: index, leaderEpoch: epoch.rawValue, lossEpoch: loss?.epoch.rawValue ?? -1,
-        epochStarts: loss?.starts.map { .init(epoch: $0.epoch.rawValue, startOffset: $0.offset.rawValue) } ?? [])
+        partition: index, leaderEpoch: epoch.rawValue, lossEpoch: history.lossEpoch.rawValue,
+        epochStarts: history.starts.map { .init(epoch: $0.epoch.rawValue, startOffset: $0.offset.rawValue) })
     }
     self.init(groupId: group, topics: nestByTopic(items, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
   }
@@ -169,14 +173,16 @@ extension WriteShareGroupStateRequest: ShareStateMessage {
 extension DeleteShareGroupStateRequest: ShareStateMessage {
   var items: [ShareStateItem] {
     self.topics.flatMap { topic in
-      topic.partitions.map { (.init(topic.topicId, index: $0.partition), .delete(throughEpoch: $0.groupEpoch)) }
+      topic.partitions.map {
+        (.init(topic.topicId, index: $0.partition), .delete(throughEpoch: $0.groupEpoch, sender: LeaderEpoch($0.coordinatorEpoch)))
+      }
     }
   }
 
   init(group: String, _ items: [ShareStateItem]) {
     func entry(_ index: Int32, _ request: ShareStateRequest) -> PartitionData {
-      guard case .delete(let epoch) = request else { preconditionFailure("mixed requests") }
-      return PartitionData(partition: index, groupEpoch: epoch)
+      guard case .delete(let epoch, let sender) = request else { preconditionFailure("mixed requests") }
+      return PartitionData(partition: index, groupEpoch: epoch, coordinatorEpoch: sender.rawValue)
     }
     self.init(groupId: group, topics: nestByTopic(items, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
   }

@@ -48,7 +48,8 @@ extension ShareStateRecord {
         snapshotEpoch: epoch, stateEpoch: state.stateEpoch, leaderEpoch: state.leaderEpoch.rawValue,
         startOffset: state.startOffset.rawValue,
         deliveryCompleteCount: state.finishedCount, createTimestamp: time.rawValue, writeTimestamp: time.rawValue,
-        stateBatches: .init(encoding: state))
+        stateBatches: .init(encoding: state),
+        epochStarts: state.epochStarts.map { .init(epoch: $0.epoch.rawValue, startOffset: $0.offset.rawValue) })
       return (Self.tombstone(key).stored.key, value.encodedVersionPrefixed(version: 0).buffer)
     case .update(let key, let epoch, let state):
       let stored: ShareUpdateKey = .init(groupId: key.group, topicId: key.partition.topicID, partition: key.partition.partition.rawValue)
@@ -69,9 +70,10 @@ extension ShareStateRecord {
     let key: SharePartitionKey = SharePartitionKey(group: fields.groupId, TopicIDPartition(fields.topicId, PartitionID(fields.partition)))
     if let value, type == 0 {
       let snapshot: ShareSnapshotValue = try ShareSnapshotValue(decodingVersionPrefixed: value)
-      let state: ShareState = ShareState(
+      var state: ShareState = ShareState(
         stateEpoch: snapshot.stateEpoch, leaderEpoch: LeaderEpoch(snapshot.leaderEpoch), startOffset: Offset(snapshot.startOffset),
         finishedCount: snapshot.deliveryCompleteCount, batches: snapshot.stateBatches.decoded)
+      state.epochStarts = snapshot.epochStarts.map { .init(LeaderEpoch($0.epoch), at: Offset($0.startOffset)) }
       self = .snapshot(key, snapshotEpoch: snapshot.snapshotEpoch, state, Timestamp(snapshot.writeTimestamp))
     } else if let value {
       let update: ShareUpdateValue = try ShareUpdateValue(decodingVersionPrefixed: value)

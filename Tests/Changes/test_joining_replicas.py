@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import single_requests as requests
-from changing_cluster import NEW, OLD, SMALL_SEGMENTS
+from changing_cluster import NEW, OLD, SMALL_SEGMENTS, WITHOUT_SYNCS
 from compacted_backups import random_padding, stored_values, write_padding
 from Harness.frame_relay import FrameRelay
 
@@ -81,3 +81,19 @@ def test_a_distant_follower_joins_under_steady_writes(brokers, request, has_tran
         finally:
             is_done.set()
         writer.result()
+
+
+def test_targets_sync_what_was_committed_during_the_move(brokers):
+    cluster = brokers(5)
+    cluster.create_topic([1, 2], WITHOUT_SYNCS, records=None)
+    cluster.stop(3, 4)
+    cluster.reassign(3, 4)
+    cluster.write(OLD)
+    cluster.wait_for_syncs(1, 2)
+    cluster.alter("flush.messages", 1_000_000)
+    cluster.restart(3, 4)
+    cluster.wait_for_isr(3, 4)
+    cluster.lose_power(3)
+    cluster.lose_power(4)
+    cluster.restart(3, 4)
+    cluster.expect_records(OLD)

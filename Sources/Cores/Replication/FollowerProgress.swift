@@ -23,6 +23,8 @@ struct FollowerProgress: Sendable {
   var durableEnd = Offset.unknown
   /// What it has written and not synced, by its last fetch; nil if nothing.
   var unsynced: Range<Offset>?
+  /// It is new, or was far behind, and has not caught up since.
+  var isCopying: Bool = false
   var logStartOffset = Offset.unknown
   /// When it last held everything the leader did. While it does, this is not kept up: see `append`.
   var caughtUpAt: Instant

@@ -21,11 +21,25 @@ extension LeaderMachine {
     self.followers[index].fetch(fetch, leaderEnd: self.log.logEndOffset, now: now)
     self.observeSteadiness(index, now)
     if !self.followers[index].isInSync {
+      self.observeCopy(index, hasCaughtUp: self.followers[index].caughtUpAt > caughtUpAt)
       self.awaitIfDemoted(index, now)
       if self.followers[index].caughtUpAt > caughtUpAt { self.awaitIfOutrun(index, now) }
     }
     self.proposeExpansion(now, into: &effects)
     self.advanceHighWatermark(now, lease, into: &effects)
+  }
+
+  /// A copy can take hours. The replicas that it replaces then have records on disk that it has only just written, so it syncs once more
+  /// when it has caught up.
+  private mutating func observeCopy(_ index: Int, hasCaughtUp: Bool) {
+    let end: Offset = self.followers[index].durableEnd
+    if end < self.fsyncedEnd {
+      self.followers[index].isCopying = true
+    } else if self.followers[index].isCopying, hasCaughtUp || end >= self.log.highWatermark {
+      self.followers[index].isCopying = false
+      self.fsyncEnd = max(self.fsyncEnd, min(end, self.log.highWatermark))
+      if self.owesSync(index) { self.followers[index].sentHighWatermark = .unknown }
+    }
   }
 
   var countsOnlySynced: Bool { self.settings.flushPolicy.durability == .flushed && self.mutant != .countsUnsyncedFollowers }
@@ -85,7 +99,10 @@ extension LeaderMachine {
         self.wakeFollower(index, into: &effects)
       }
       self.followers = registration.assignedReplicas.filter { $0 != self.node }.map { node in
-        self.followers.first { $0.node == node } ?? FollowerProgress(node: node, isInSync: false, standing: nil, now: now)
+        if let known = self.followers.first(where: { $0.node == node }) { return known }
+        var added: FollowerProgress = FollowerProgress(node: node, isInSync: false, standing: nil, now: now)
+        added.isCopying = true
+        return added
       }
     }
     let before = self.inSyncReplicas

@@ -141,6 +141,15 @@ struct ChangingSettingsTests {
     return proposed(leader.does(Self.unsyncedFetch(9, synced: 5))) == [1, 2] && !leader.machine.awaitsSync(of: NodeID(2))
   }
 
+  @Test func aNewReplicaSyncsWhatWasCommittedWhileItCopied() {
+    var leader = Self.leader(nil, inSync: [1])
+    _ = leader.does(.registrationChanged(LeaderHarness.registration(version: 11, replicas: [1], inSync: [1])))
+    _ = leader.does(.registrationChanged(LeaderHarness.registration(version: 12, replicas: [1, 2], inSync: [1])))
+    _ = leader.does(.standingChanged(LeaderHarness.standing(2)), .appended(endOffset: Offset(9)))
+    #expect(proposed(leader.does(Self.unsyncedFetch(9, synced: 0))) == nil && leader.machine.awaitsSync(of: NodeID(2)))
+    #expect(proposed(leader.does(.appended(endOffset: Offset(12)), Self.unsyncedFetch(12, synced: 9))) == [1, 2])
+  }
+
   @Test func aFollowerThatLeavesTheISRIsAskedToSyncEarlierEpochs() {
     var leader = Self.leader(nil, watermark: 9, inSync: [1, 2])
     _ = leader.does(Self.unsyncedFetch(9, synced: 4), .followerAnswered(NodeID(2)), .awaitFollowerFetch(7, NodeID(2), from: Offset(9)))

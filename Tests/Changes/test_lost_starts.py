@@ -1,10 +1,13 @@
 """Deleted records stay deleted when one replica forgets the log start offset, or has not heard of it."""
 
+import shutil
+
 import pytest
 from kafka.protocol.consumer import FetchRequest
 
 import single_requests as requests
 from changing_cluster import OLD
+from Harness.apus_process import apus
 from single_requests import TOPIC
 
 
@@ -80,3 +83,20 @@ def test_the_leader_serves_other_racks_while_the_followers_have_no_lease(brokers
     cluster.voter.kill()
     cluster.wait_for(lambda: fetch_error(cluster.nodes[2]) == "NOT_LEADER_OR_FOLLOWER", "the follower's lease ends")
     cluster.wait_for(lambda: fetch(cluster.nodes[1], "b").records, "the leader serves the records")
+
+
+def test_an_outdated_copy_does_not_delete_a_new_topics_records(brokers):
+    cluster = brokers(2, {"flush.policy": "os"})
+    cluster.create_topic([1])
+    assert requests.delete_records(cluster.nodes[1], 50) is None
+    data = cluster.nodes[1].data
+    outdated = shutil.copy2(data / "apus-log-start-offsets", f"{data}.starts")
+    cluster.apus("topic", "delete", TOPIC, "--yes")
+    cluster.create_topic([1])
+    cluster.stop(1)
+    # An earlier release would have left it like this.
+    shutil.copy2(outdated, data / "apus-log-start-offsets")
+    assert f"{TOPIC}-0 offset 50" in apus("log", "dump", data / "apus-log-start-offsets").stdout
+    (data / "log-start-offset-checkpoint").write_text("")
+    cluster.restart(1)
+    cluster.expect_records(OLD)

@@ -61,16 +61,21 @@ final class CheckpointStore: Sendable {
     (self.disk, self.directory, self.names) = (disk, directory, names)
     self.startCopy = CheckpointCopy(named: LogDirectoryFile.logStartCopy, in: names, on: disk)
     self.tombstonesCopy = CheckpointCopy(named: LogDirectoryFile.tombstonesCopy, in: names, on: disk)
-    let copiedStarts: [TopicPartition: Offset]? = try self.startCopy.read(isCurrent: isCopyCurrent)
-    let copiedTombstones: [TopicPartition: Offset]? = try self.tombstonesCopy.read(isCurrent: isCopyCurrent)
+    let starts: CheckpointCopy.Content? = try self.startCopy.read(isCurrent: isCopyCurrent)
+    let tombstones: CheckpointCopy.Content? = try self.tombstonesCopy.read(isCurrent: isCopyCurrent)
+    let (copiedStarts, copiedTombstones): ([TopicPartition: Offset]?, [TopicPartition: Offset]?) = (starts?.offsets, tombstones?.offsets)
     var tables = Tables(isInDoubt: isInDoubt)
     tables.recoveryPoints = try Self.read(LogDirectoryFile.recoveryPoints, disk, directory, &notices)
-    tables.logStartOffsets = try Self.read(LogDirectoryFile.logStartOffsets, disk, directory, &notices, copy: copiedStarts)
+    tables.logStartOffsets = try Self.read(LogDirectoryFile.logStartOffsets, disk, directory, &notices) { [copy = self.startCopy] in
+      starts.map(copy.currentOffsets)
+    }
     if tables.logStartOffsets.offsets != copiedStarts ?? [:] { tables.logStartOffsets.isChanged = true }
     tables.highWatermarks = try Self.read(LogDirectoryFile.highWatermarks, disk, directory, &notices)
     tables.compactedEnds = try Self.read(LogDirectoryFile.compactedEnds, disk, directory, &notices)
     tables.gapsEnds = try Self.read(LogDirectoryFile.gapsEnds, disk, directory, &notices)
-    tables.removedTombstones = try Self.read(LogDirectoryFile.removedTombstones, disk, directory, &notices, copy: copiedTombstones)
+    tables.removedTombstones = try Self.read(LogDirectoryFile.removedTombstones, disk, directory, &notices) {
+      [copy = self.tombstonesCopy] in tombstones.map(copy.currentOffsets)
+    }
     if tables.removedTombstones.offsets != copiedTombstones ?? [:] { tables.removedTombstones.isChanged = true }
     tables.mayMissGaps = tables.recoveryPoints.isChanged || tables.compactedEnds.isChanged || tables.gapsEnds.isChanged
     let gapsFile = try onDisk { () throws(DiskError) in try disk.kind(of: directory + "/" + LogDirectoryFile.gapsEnds) }
@@ -90,12 +95,13 @@ final class CheckpointStore: Sendable {
   }
 
   private static func read(
-    _ name: String, _ disk: any DiskPort, _ directory: String, _ notices: inout [StorageNotice], copy: [TopicPartition: Offset]? = nil
+    _ name: String, _ disk: any DiskPort, _ directory: String, _ notices: inout [StorageNotice],
+    copy: () -> [TopicPartition: Offset]? = { nil }
   ) throws(StorageError) -> Table {
     let path = directory + "/" + name
     let text: String? = try onDisk { () throws(DiskError) in try SmallFile.readText(path, on: disk) }
     guard let offsets = text.flatMap(CheckpointText.offsets) else {
-      if let copy {
+      if let copy = copy() {
         notices.append(.checkpointRestored(path: path))
         return Table(offsets: copy, isChanged: true)
       }

@@ -61,6 +61,9 @@ import VirtualWorld
     try faulty.closeCleanly()
     try faulty.reopen()
     try faulty.store.writeCheckpoints()
-    #expect(faulty.log.logStartOffset == Offset(8) && faulty.disk.contents(of: Self.copy) == faulty.disk.contents(of: Self.checkpoint))
+    try faulty.closeCleanly()
+    try faulty.disk.removeFile(Self.checkpoint)
+    try faulty.reopen()
+    #expect(faulty.log.logStartOffset == Offset(8))
   }
 }

@@ -73,9 +73,9 @@ struct LogDump: AsyncParsableCommand {
     case _ where name.hasSuffix(".checkpoint"): try SegmentDump(path: path, isMetadata: true, batchesOnly: batchesOnly).run(&output)
     case LogFileName.leaderEpochCheckpoint: try SmallFileDump.leaderEpochs(path, &output)
     case LogDirectoryFile.recoveryPoints, LogDirectoryFile.logStartOffsets, LogDirectoryFile.highWatermarks,
-      LogDirectoryFile.compactedEnds, LogDirectoryFile.gapsEnds, LogDirectoryFile.removedTombstones, LogDirectoryFile.logStartCopy,
-      LogDirectoryFile.tombstonesCopy:
+      LogDirectoryFile.compactedEnds, LogDirectoryFile.gapsEnds, LogDirectoryFile.removedTombstones:
       try SmallFileDump.offsets(path, &output)
+    case LogDirectoryFile.logStartCopy, LogDirectoryFile.tombstonesCopy: try SmallFileDump.offsets(path, hasTopicIDs: true, &output)
     case RemoteLogSummary.fileName: try SmallFileDump.remoteLog(path, &output)
     case LogFileName.partitionMetadata: try SmallFileDump.partitionMetadata(path, &output)
     case LogDirectoryFile.metaProperties: try SmallFileDump.properties(path, &output)

@@ -47,9 +47,13 @@ enum SmallFileDump {
     }
   }
 
-  static func offsets(_ path: String, _ output: inout DumpOutput) throws(DumpFailure) {
+  static func offsets(_ path: String, hasTopicIDs: Bool = false, _ output: inout DumpOutput) throws(DumpFailure) {
     if try self.text(path).isEmpty { return }
-    guard let offsets = CheckpointText.offsets(of: try self.text(path)) else {
+    var text: String = try self.text(path)
+    if hasTopicIDs, let rows = CheckpointText.rows(of: text, columnCount: 4) {
+      text = CheckpointText.text(of: rows.map { $0.dropLast().joined(separator: " ") })
+    }
+    guard let offsets = CheckpointText.offsets(of: text) else {
       throw DumpFailure("not an offset checkpoint: expected version 0, a count, and that many lines of topic, partition and offset")
     }
     for (partition, offset) in offsets.sorted(by: { $0.key < $1.key }) {

@@ -139,7 +139,7 @@ extension ErrorCode {
     case .securityDisabled: "the cluster has no authorizer; set authorizer.class.name"
     case .throttlingQuotaExceeded: "the controller_mutation_rate quota is exceeded; try again later"
     case .requestTimedOut: "the request timed out on the broker"
-    case .corruptMessage: "the checksum did not match on arrival"
+    case .corruptMessage: "the records are corrupt, on the broker's disk or in transit"
     case .unsupportedCompressionType: "the broker does not support this compression type"
     case .policyViolation: "the cluster's policy does not allow it"
     case .invalidReplicationFactor: "the replication factor must be between 1 and the number of brokers"

@@ -422,6 +422,13 @@ struct LocalSegments: Sendable {
     return try Storage.abortedTransactions(in: &self.all, at: start, from: offset, upTo: end)
   }
 
+  /// The transactions that were aborted at or after `offset`, without the damaged entries of an index.
+  mutating func readableTransactions(from offset: Offset) throws(StorageError) -> [AbortedTransaction] {
+    var found: [AbortedTransaction] = []
+    for index in self.index(for: offset)..<self.all.count { found += try self.all[index].transactionIndex.readable(from: offset) }
+    return found
+  }
+
   mutating func noteAborted(_ transaction: AbortedTransaction, in index: Int) { self.all[index].transactionIndex.append(transaction) }
 
   mutating func clearTransactionIndex(of index: Int) throws(StorageError) { try self.all[index].transactionIndex.truncate(toCount: 0) }

@@ -48,6 +48,24 @@ func abortedTransactions(
   return found
 }
 
+extension IndexFile where Entry == AbortedTransaction {
+  /// The entries whose markers are at or after `offset`, without the damaged ones.
+  mutating func readable(from offset: Offset) throws(StorageError) -> [AbortedTransaction] {
+    var found: [AbortedTransaction] = []
+    func take(_ entry: AbortedTransaction) -> Bool {
+      if entry.lastOffset >= offset, entry.lastOffset > found.last?.lastOffset ?? .unknown { found.append(entry) }
+      return true
+    }
+    do throws(StorageError) {
+      _ = try self.walk(skippingWhile: { $0.lastOffset < offset }, take)
+    } catch {
+      guard error.damagedFile != nil else { throw error }
+      for index in 0..<((try? self.count()) ?? 0) { _ = (try? self.entry(at: index)).map(take) }
+    }
+    return found
+  }
+}
+
 extension AbortedTransaction {
   init(_ end: EndedTransaction, firstOpenTransactionOffset: Offset?) {
     self.init(

@@ -37,6 +37,7 @@ public struct CompactedTransactions: Sendable {
   public mutating func note(_ producer: ProducerID, isTransactional: Bool, lastOffset: Offset) -> Bool {
     self.begin(upTo: lastOffset)
     guard isTransactional else { return false }
+    self.endIfPassed(producer, lastOffset)
     if self.aborted[producer] != nil {
       self.aborted[producer]!.hasBatches = true
       return true
@@ -48,6 +49,7 @@ public struct CompactedTransactions: Sendable {
   /// Takes note of a marker; `isCommitted` is nil where an earlier compaction took its record. Returns whether it has nothing to mark.
   public mutating func noteMarker(_ producer: ProducerID, isCommitted: Bool?, offset: Offset) -> Bool {
     self.begin(upTo: offset)
+    self.endIfPassed(producer, offset)
     switch isCommitted {
     case nil:
       // Whatever there was of the transaction is gone, and what comes next belongs to another.
@@ -60,6 +62,11 @@ public struct CompactedTransactions: Sendable {
       self.kept.append(ended.transaction)
       return false
     }
+  }
+
+  /// A repair does not restore a marker that was deleted.
+  private mutating func endIfPassed(_ producer: ProducerID, _ offset: Offset) {
+    if let open = self.aborted[producer], open.transaction.lastOffset < offset { self.aborted[producer] = nil }
   }
 
   private mutating func begin(upTo offset: Offset) {

@@ -25,8 +25,10 @@ extension PartitionLog {
 
   /// Whether what a report tells of is still there, and somebody may want to read it.
   public func isConcerned(by report: ScrubReport) -> Bool {
-    self.segments.index(ofBaseOffset: report.baseOffset) != nil
-      && report.damages.contains { $0.offsets.isEmpty || $0.offsets.upperBound > self.localLogStartOffset }
+    // Compaction reads a segment from its beginning.
+    let start: Offset = self.config.compaction == nil ? self.localLogStartOffset : .zero
+    return self.segments.index(ofBaseOffset: report.baseOffset) != nil
+      && report.damages.contains { $0.offsets.isEmpty || $0.offsets.upperBound > start }
   }
 
   /// Begins to repair the segment that holds `offset`, which is closed if it is the active one. Nil while not all of it is committed and
@@ -39,6 +41,6 @@ extension PartitionLog {
     guard index < self.segments.activeIndex, !self.replacement.isUnderWay,
       self.segments[index + 1].baseOffset <= min(highWatermark, self.recoveryPoint)
     else { return nil }
-    return try SegmentRepair(self.rewritePlan(now), index)
+    return try SegmentRepair(self.rewritePlan(now), index, logStart: self.logStartOffset)
   }
 }

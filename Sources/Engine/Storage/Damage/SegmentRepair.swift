@@ -36,15 +36,18 @@ public final class SegmentRepair: Sendable {
     var failure: StorageError?
     var lacksTransactions: Bool = false
     var epochStarts: [LeaderEpoch: Offset] = [:]
+    var lastEpoch: LeaderEpoch?
   }
   private let plan: RewritePlan
   private let index: Int
   private let transactions: [AbortedTransaction]
+  /// No replica serves the batches that end before it.
+  private let logStart: Offset
   private let state: Mutex<State>
 
   /// - Parameter index: of the segment in the plan; not the active one.
-  init(_ plan: RewritePlan, _ index: Int) throws(StorageError) {
-    (self.plan, self.index) = (plan, index)
+  init(_ plan: RewritePlan, _ index: Int, logStart: Offset) throws(StorageError) {
+    (self.plan, self.index, self.logStart) = (plan, index, logStart)
     self.transactions = try plan.transactions(of: index)
     let segment = plan.segments[index]
     let writer = SegmentWriter(
@@ -65,11 +68,19 @@ public final class SegmentRepair: Sendable {
     if let failure = state.failure { throw failure }
     let target = state.scan.position + max(byteCount, 1)
     while state.scan.position < target {
-      if let missing = state.missing { return .lacks(state.nextOffset..<missing.offsets.upperBound) }
+      if let missing = state.missing { return .lacks(max(state.nextOffset, self.logStart)..<missing.offsets.upperBound) }
       switch try state.scan.next() {
-      case .batch(let batch, _): try state.writer.append(batch.bytes, batch.header)
+      case .batch(let batch, _):
+        try state.writer.append(batch.bytes, batch.header)
+        state.lastEpoch = batch.header.partitionLeaderEpoch
       case .damage(let damage):
-        if !damage.offsets.isEmpty { (state.missing, state.nextOffset) = (damage, damage.offsets.lowerBound) }
+        if damage.offsets.isEmpty { continue }
+        state.nextOffset = damage.offsets.lowerBound
+        if damage.offsets.upperBound > self.logStart {
+          state.missing = damage
+        } else {
+          try self.fillDeleted(upTo: damage.offsets.upperBound, &state)
+        }
       case nil:
         var replacement: SegmentReplacement = self.plan.replacement(try state.writer.finish(self.transactions), of: self.index, count: 1)
         (replacement.lacksTransactions, replacement.epochStarts) = (state.lacksTransactions, state.epochStarts)
@@ -77,6 +88,21 @@ public final class SegmentRepair: Sendable {
       }
     }
     return .working
+  }
+
+  /// Puts an empty batch in the place of damaged ones that were deleted anyway.
+  private func fillDeleted(upTo end: Offset, _ state: inout State) throws(StorageError) {
+    let expected: ExpectedHeaders = self.plan.expectedAtEnd
+    while state.nextOffset < end {
+      let offsets: Range<Offset> = state.nextOffset..<state.nextOffset + min(end - state.nextOffset, Int64(Int32.max))
+      let epoch: LeaderEpoch? = expected.epoch(at: offsets.lowerBound) ?? state.lastEpoch ?? expected.leaderEpochs.entries.first?.epoch
+      var header: BatchHeader = BatchHeader(filling: offsets, epoch: epoch ?? LeaderEpoch(0))
+      header.crc = header.checksum(body: UnsafeRawBufferPointer(start: nil, count: 0))
+      var bytes: ByteBuffer = ByteBuffer(repeating: 0, count: BatchHeader.byteCount)
+      bytes.withUnsafeMutableReadableBytes { header.write(to: $0) }
+      try state.writer.append(bytes, header)
+      state.nextOffset = offsets.upperBound
+    }
   }
 
   /// Takes batches that another replica has from the next missing offset on. Returns the offset that is missing now; nil if none is.
@@ -104,6 +130,7 @@ public final class SegmentRepair: Sendable {
       // Where compaction has left gaps, what was missing may end before the next batch.
       isBeyond = !isWhole && header.baseOffset >= missing.offsets.upperBound
       if isBeyond { continue }
+      if isWhole, header.baseOffset <= self.logStart { try self.fillDeleted(upTo: header.baseOffset, &state) }
       guard isWhole ? header.baseOffset == state.nextOffset : header.baseOffset >= state.nextOffset,
         header.nextOffset <= missing.offsets.upperBound
       else {
@@ -130,7 +157,7 @@ public final class SegmentRepair: Sendable {
       }
       state.nextOffset = header.nextOffset
     }
-    if state.nextOffset < missing.offsets.upperBound, !isBeyond { return state.nextOffset }
+    if state.nextOffset < missing.offsets.upperBound, !isBeyond { return max(state.nextOffset, self.logStart) }
     if !isWhole { try self.acceptCompacted(missing, &state) }
     state.missing = nil
     return nil

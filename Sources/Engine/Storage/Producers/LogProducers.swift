@@ -146,7 +146,7 @@ struct LogProducers: Sendable {
     var table: ProducerTable = ProducerTable(endOffset: segments.baseOffset)
     do throws(StorageError) {
       table = try self.storedTable(upTo: offset, of: &segments)
-      let known: [AbortedTransaction] = (try? segments.abortedTransactions(from: table.endOffset, upTo: offset)) ?? []
+      let known: [AbortedTransaction] = try segments.readableTransactions(from: table.endOffset)
       _ = try self.replay(segments.index(for: table.endOffset)..<index, of: &segments, into: &table, passesDamage: true, known: known)
     } catch { if case .disk(let cause) = error, !cause.isUnreadable { throw cause } }
     table.advance(to: offset)
@@ -178,7 +178,7 @@ struct LogProducers: Sendable {
     if self.store.makes(.forgetsProducers) { return ProducerTable(endOffset: segments.endOffset) }
     var table = try self.storedTable(upTo: segments.endOffset, of: &segments)
     let replayed = segments.index(for: table.endOffset)..<segments.count
-    let known: [AbortedTransaction] = (try? segments.abortedTransactions(from: table.endOffset, upTo: segments.endOffset)) ?? []
+    let known: [AbortedTransaction] = try segments.readableTransactions(from: table.endOffset)
     // The earlier entries were synced before the snapshot was written.
     for index in replayed { try self.cutTransactionIndex(of: index, to: table.endOffset, in: &segments) }
     self.recentEnds = []

@@ -42,9 +42,9 @@ REGRESSIONS = [
     # A topic was deleted while its replica moved to another log directory.
     (9304402, "--seconds 75 --load mixed --faults all --conditions log-dirs,leader-policy,mistakes,share-groups,tiered-storage"),
 ] + [
-    # A tiered partition never got a record.
+    # A tiered partition never got a record. In the last, a full disk interrupted the creation of a log.
     (seed, "--seconds 75 --load mixed --faults all --conditions log-dirs,retention,security,mistakes,tiered-storage,telemetry,mirror")
-    for seed in (9304570, 9304571)
+    for seed in (9304570, 9304571, 9304595)
 ] + [
     # The growth of a standby's offsets topic was canceled.
     (23, "--seconds 40 --faults all --load mixed --conditions mirror"),
@@ -182,11 +182,7 @@ REGRESSIONS = [
     (9359367, "--nodes 5 --seconds 26 --faults all --load varied --conditions slow-sync"),
 ]
 # The same for bugs that are not fixed.
-UNFIXED = [
-    # A follower outside the ISR creates its log again, because the old one is in an offline directory. A full disk interrupts that, so
-    # `RecoveryCheck` sees no creation, and takes the empty log for a loss.
-    (9304595, "--seconds 75 --load mixed --faults all --conditions log-dirs,retention,security,mistakes,tiered-storage,telemetry,mirror"),
-]
+UNFIXED = []
 
 
 def sim(options):

@@ -72,6 +72,12 @@ final class PartitionFactory: Sendable {
     }
     let log: PartitionLog
     do throws(StorageError) { log = try create() } catch {
+      // The next attempt opens the new directory, and finishes the log.
+      if case .disk(let cause) = error, cause.kind == .noSpace,
+        (try? directory.store.disk.kind(of: directory.store.directory(of: partition))) != nil
+      {
+        self.node.events.record(.partitionCreated(partition, topicID: topicID))
+      }
       guard case .alreadyExists = error else { throw error }
       guard let objection = try StrayLogs.objection(to: partition, in: directory, of: topicID) else {
         // Its own: the replica was here before, and its log goes on.

@@ -1,5 +1,8 @@
 """After a quorum recovery, nobody knows the last ISR. The election must find the committed log all the same, or wait."""
 
+import os
+import shutil
+
 import pytest
 
 import single_requests as requests
@@ -102,9 +105,10 @@ def test_an_emptied_log_from_before_an_unclean_election_does_not_count(brokers):
     cluster.expect_records([*OLD, "after:value"])
 
 
-def test_the_election_waits_for_an_unregistered_broker(brokers):
+@pytest.mark.parametrize("policy", ["fsync", "os"])
+def test_the_election_waits_for_an_unregistered_broker(brokers, policy):
     cluster = brokers(3)
-    cluster.create_topic([1, 2, 3])
+    cluster.create_topic([1, 2, 3], {"flush.policy": policy})
     cluster.stop(2, 3)
     cluster.write(NEW)
     recover_quorum(cluster)
@@ -157,4 +161,84 @@ def test_the_current_log_was_emptied_after_an_unclean_election(brokers):
     assert requests.delete_records(cluster.nodes[2], len(OLD) + 1) is None
     recover_quorum(cluster)
     cluster.restart(1, 2, 3)
+    assert cluster.elected_leader() != 1
+
+
+@pytest.mark.parametrize("replicas", [[1, 2, 3], [1, 2]], ids=["three replicas", "two replicas"])
+def test_giving_up_a_replica_leaves_the_election_to_the_operator(brokers, replicas):
+    cluster = brokers(4)
+    cluster.create_topic(replicas)
+    cluster.stop(*replicas[1:])
+    cluster.write(NEW)
+    recover_quorum(cluster)
+    (cluster.nodes[1].data / "apus-directories").unlink()
+    cluster.restart(1, 2, 3, 4)
+    assert "No election is needed" not in cluster.apus("storage", "give-up", 1, "--all", "--yes").stderr
+    assert cluster.elected_leader() is None
+    cluster.apus("cluster", "elect", "--unclean", "--all")
+    cluster.expect_records(OLD + NEW)
+
+
+def test_no_automatic_unclean_election_chooses_an_unfinished_copy(brokers):
+    cluster = brokers(4)
+    cluster.create_topic([1, 2], {"min.insync.replicas": 2, "unclean.leader.election.enable": "true"})
+    cluster.stop(3)
+    cluster.reassign(1, 3)
+    recover_quorum(cluster)
+    cluster.restart(3, 4)
+    assert not happens_within(6, cluster.leader_id)
+    assert requests.reassign(cluster.informed, [1, 2]) == "INVALID_REPLICA_ASSIGNMENT"
+    cluster.restart(1, 2)
+    cluster.expect_records(OLD)
+
+
+@pytest.mark.parametrize("change", ["given up", "no ELR"])
+def test_no_unclean_election_runs_by_itself(brokers, change):
+    cluster = brokers(3)
+    if change == "no ELR":
+        cluster.turn_off_elr()
+    cluster.create_topic([1, 2, 3], {"min.insync.replicas": 2, "unclean.leader.election.enable": "true"})
+    cluster.stop(3)
+    cluster.write(NEW)
+    recover_quorum(cluster)
+    cluster.restart(3)
+    if change == "given up":
+        cluster.replace_disk(1)
+        cluster.restart(1)
+        cluster.apus("storage", "give-up", 1, "--all", "--yes")
+    assert not happens_within(4, cluster.leader_id)
+    cluster.restart(2)
+    cluster.apus("cluster", "elect", "--unclean", "--all")
+    cluster.expect_records(OLD + NEW)
+
+
+@pytest.mark.parametrize("change", ["second recovery", "abandoned move", "deletion"])
+def test_a_forgotten_unclean_election_is_not_undone(brokers, change):
+    cluster = brokers(4)
+    cluster.create_topic([1, 2])
+    cluster.stop(2)
+    cluster.write(NEW)
+    cluster.stop(1)
+    data = cluster.voter.data
+    cluster.voter.pause()
+    copy = shutil.copytree(data, f"{data}.copy")
+    cluster.voter.resume()
+    cluster.restart(2)
+    cluster.apus("cluster", "elect", "--unclean", "--all")
+    cluster.write(["after:value"])
+    if change == "deletion":
+        assert requests.delete_records(cluster.nodes[2], len(OLD) + 1) is None
+    for node in (cluster.voter, *cluster.nodes.values()):
+        node.kill()
+    shutil.rmtree(data)
+    os.rename(copy, data)
+    recover_quorum(cluster)
+    cluster.restart(3)
+    if change == "second recovery":
+        recover_quorum(cluster)
+        cluster.restart(3)
+    if change == "abandoned move":
+        cluster.reassign(1, 2, 4)
+        cluster.apus("cluster", "unregister", 4)
+    cluster.restart(1, 2)
     assert cluster.elected_leader() != 1

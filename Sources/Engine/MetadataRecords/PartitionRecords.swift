@@ -34,7 +34,8 @@ extension PartitionRecord {
       repairReason: image.repairReason?.rawValue ?? 0,
       suspectReplicas: image.suspectReplicas.isEmpty ? nil : numbers(image.suspectReplicas),
       electedLogStart: image.electedLogStart.rawValue, uncleanChoiceEpoch: image.uncleanChoiceEpoch.rawValue,
-      isUncleanChoice: image.isUncleanChoice, joinedTargets: image.joinedTargets.isEmpty ? nil : numbers(image.joinedTargets))
+      isUncleanChoice: image.isUncleanChoice, joinedTargets: image.joinedTargets.isEmpty ? nil : numbers(image.joinedTargets),
+      epochBeforeRecovery: image.epochBeforeRecovery.rawValue)
   }
 }
 
@@ -57,6 +58,7 @@ extension PartitionImage {
     if self.reason == .created, record.leaderEpoch > 0 { (self.reason, self.adoptedLeaderEpoch) = (.unspecified, self.leaderEpoch) }
     self.unconfirmedReplicas = nodes(record.unconfirmedReplicas ?? [])
     self.suspectReplicas = nodes(record.suspectReplicas ?? [])
+    self.epochBeforeRecovery = LeaderEpoch(record.epochBeforeRecovery)
     self.joinedTargets = nodes(record.joinedTargets ?? [])
     self.electedLogStart = Offset(record.electedLogStart)
     self.repairReason = record.repairReason == 0 ? nil : changeReason(record.repairReason)

@@ -207,7 +207,7 @@ extension ControllerMachine {
     var questions: [UncleanElections.Question] = []
     for id in partitions where questions.count < countMax {
       guard let partition = self.image.partition(id),
-        planner.rules(id.topicID)?.allowsUnclean == true || ComparisonRule(self).canCompare(partition),
+        (!partition.isRecovered && planner.rules(id.topicID)?.allowsUnclean == true) || ComparisonRule(self).canCompare(partition),
         let question = UncleanElections.Question(id, partition, on: self)
       else { continue }
       questions.append(question)

@@ -39,7 +39,7 @@ public enum MissingReplicaRule {
     guard isElectable else { return .open }
     if assigned.isAmong(directories) { return log == .lost ? .reportLost : .open }
     // After a quorum recovery, nothing shows which replica is complete. An empty one must not count as having reported its log.
-    guard partition.awaitedReplicas.isEmpty else { return .hold }
+    guard !partition.isRecovered else { return .hold }
     // The leader comes first. Only it knows where the committed records end, and a follower under load is never fully synced.
     let others: [NodeID] = (complete.filter { $0 == partition.leader } + complete)
       .filter { $0 != node && !partition.suspectReplicas.contains($0) }

@@ -41,6 +41,7 @@ public enum RecoveredMetadata {
     var partition: PartitionImage = old
     let isSole: Bool = old.assignedReplicas.count == 1
     (partition.leader, partition.reason) = (.none, .brokerFenced)
+    if !isSole { partition.epochBeforeRecovery = old.knownLeaderEpoch }
     partition.leaderEpoch = LeaderEpoch(old.leaderEpoch.rawValue + gap)
     partition.partitionEpoch = PartitionEpoch(old.partitionEpoch.rawValue + gap)
     partition.inSyncReplicas = isSole && !keepsEligible ? old.assignedReplicas : []
@@ -54,6 +55,16 @@ public enum RecoveredMetadata {
 }
 
 extension PartitionImage {
+  /// It has had no leader since a quorum recovery, so nobody knows which replicas are complete.
+  var isRecovered: Bool { self.epochBeforeRecovery != .unknown || !self.awaitedReplicas.isEmpty }
+
+  /// The metadata has every election up to this leader epoch.
+  var knownLeaderEpoch: LeaderEpoch {
+    if self.epochBeforeRecovery != .unknown { return self.epochBeforeRecovery }
+    // An earlier release does not store it.
+    return self.isRecovered ? LeaderEpoch(self.leaderEpoch.rawValue % RecoveredMetadata.epochGap) : self.leaderEpoch
+  }
+
   /// The replicas that must all report their logs before one is elected. Only a recovery stores more than one last known leader.
   var awaitedReplicas: [NodeID] { self.lastKnownEligibleLeaderReplicas.count > 1 ? self.lastKnownEligibleLeaderReplicas : [] }
 }

@@ -22,6 +22,8 @@ public struct PartitionImage: Sendable, Hashable {
   public var uncleanChoiceEpoch: LeaderEpoch = .unknown
   /// The leader epoch in the Kafka snapshot that this was loaded from. Kafka does not record whether the elections up to it were clean.
   public var adoptedLeaderEpoch: LeaderEpoch = .unknown
+  /// The last leader epoch that a recovered quorum knows of, until the partition has a leader again. Any later one may have been unclean.
+  public var epochBeforeRecovery: LeaderEpoch = .unknown
   public var addingReplicas: [NodeID] = []
   public var removingReplicas: [NodeID] = []
   /// The adding replicas that have been in the ISR. One that has left it can still have the only other copy of a committed record.
@@ -97,6 +99,7 @@ public struct PartitionImage: Sendable, Hashable {
       // Naming a leader begins a new leader epoch, even if it is the same one.
       self.leader = leader
       self.leaderEpoch = LeaderEpoch(self.leaderEpoch.rawValue + 1)
+      if leader != .none { self.epochBeforeRecovery = .unknown }
       if leader != .none, self.leaderRecoveryState == .recovering {
         (self.uncleanLeaderEpoch, self.electedLogStart) = (self.leaderEpoch, change.electedLogStart)
         if change.reason == .uncleanElection { (self.uncleanChoiceEpoch, self.isUncleanChoice) = (self.leaderEpoch, true) }

@@ -84,7 +84,9 @@ struct StorageGiveUp: AsyncParsableCommand {
           let name: String = topic.name
           let id = TopicPartition(topic: name, partition: partition.partition)
           guard partitions.contains(id) else { continue }
-          let complete: [Int32] = (partition.inSyncReplicas + (partition.eligibleLeaderReplicas ?? [])).filter { $0 != self.node }
+          // A quorum recovery lists every replica as eligible and as last known.
+          let eligible: [Int32] = partition.lastKnownEligibleLeaderReplicas?.count ?? 0 > 1 ? [] : partition.eligibleLeaderReplicas ?? []
+          let complete: [Int32] = (partition.inSyncReplicas + eligible).filter { $0 != self.node }
           holders.formUnion(complete)
           if partition.replicas.count == 1 { pending.insert(id) } else if complete.isEmpty { leaderless.insert(name) }
         }

@@ -105,7 +105,9 @@ public struct AlterPartitionReassignments: RetriableRequest {
     }
     // A replica that leads now would go: somebody has to be there whose log can be the longest.
     let leavesNobody = plan.partition.hasLeader && !plan.original.contains(where: plan.mayLead)
-    let copies: [NodeID] = plan.addingReplicas.filter { plan.mayLead($0) || plan.partition.formerMembers.contains($0) }
+    let copies: [NodeID] = plan.addingReplicas.filter {
+      plan.mayLead($0) || plan.partition.formerMembers.contains($0) || plan.partition.isRecovered
+    }
     let survivor: NodeID? = plan.partition.hasLeader ? nil : copies.first
     if plan.revert() || (allowsUnclean && !leavesNobody) {
       guard let survivor else { return }
@@ -130,7 +132,9 @@ public struct AlterPartitionReassignments: RetriableRequest {
       }
     }
     // An unfinished copy that is no longer wanted goes at once. As a removing replica, it would pass for an original one.
-    let former: [NodeID] = plan.partition.formerMembers.isEmpty ? [] : plan.partition.formerMembers + plan.neededReplicas
+    // After a quorum recovery, every replica is listed as a former member.
+    let members: [NodeID] = plan.partition.isRecovered ? [] : plan.partition.formerMembers
+    let former: [NodeID] = members.isEmpty ? plan.original : members + plan.neededReplicas
     let unfinished: [NodeID] = former.isEmpty ? [] : plan.partition.addingReplicas.filter { !former.contains($0) }
     if !plan.partition.hasLeader, let copy = unfinished.first(where: { !replicas.contains($0) }) {
       throw ApiError(

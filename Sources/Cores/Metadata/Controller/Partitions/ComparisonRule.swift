@@ -25,7 +25,7 @@ struct ComparisonRule {
     let members: [NodeID] = partition.formerMembers
     let isSynced: Bool = members.allSatisfy(partition.unconfirmedReplicas.contains)
     let isAlone: Bool = members.allSatisfy { partition.lastKnownEligibleLeaderReplicas == [$0] }
-    guard self.applies, partition.awaitedReplicas.isEmpty, !members.isEmpty, members.allSatisfy(replicas.contains),
+    guard self.applies, !partition.isRecovered, !members.isEmpty, members.allSatisfy(replicas.contains),
       isSynced ? isAlone : partition.isMajority(replicas)
     else { return false }
     return !self.hasStartingReplica(partition)

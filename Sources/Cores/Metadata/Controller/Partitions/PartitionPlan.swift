@@ -129,6 +129,7 @@ struct PartitionPlan {
     self.settleEligible(leader)
     self.settleSuspects(leader)
     if self.keepsEligible || leader == .none { self.settleDeparture() }
+    if self.keepsEligible, leader == .none { self.settleRecovery() }
     self.checkInvariants(leader)
     if self.suspects != self.partition.suspectReplicas { change.suspectReplicas = self.suspects }
     if self.inSyncReplicas != self.partition.inSyncReplicas { change.inSyncReplicas = self.inSyncReplicas }
@@ -238,9 +239,7 @@ struct PartitionPlan {
       // An only replica can lose its leadership while its broker starts, and leave the ISR later.
       self.lastKnown = self.partition.inSyncReplicas
     }
-    // After a quorum recovery, an unregistered broker can have the only complete log, so the election keeps waiting for it.
-    let emptied: NodeID? = self.mayKeepLog && !self.partition.awaitedReplicas.isEmpty ? nil : self.emptiedReplica
-    self.lastKnown = self.lastKnown.filter { self.assignedReplicas.contains($0) && $0 != emptied }
+    self.lastKnown = self.lastKnown.filter { self.assignedReplicas.contains($0) && $0 != self.emptiedReplica }
   }
 
   private mutating func planSuspects() {
@@ -275,6 +274,18 @@ struct PartitionPlan {
       (self.suspects, self.lastKnown) = ([], [])
     } else if self.mayKeepLog, self.assignedReplicas.contains(node), !self.eligible.contains(node) {
       self.suspects.append(node)
+    }
+  }
+
+  /// After a quorum recovery, the ELR names all replicas, and none is known to be complete. So the comparison waits for every one of them.
+  /// If one has lost its log, only an operator can elect.
+  private mutating func settleRecovery() {
+    let awaited: [NodeID] = self.partition.awaitedReplicas
+    if awaited.isEmpty { return }
+    if awaited.allSatisfy({ self.assignedReplicas.contains($0) && ($0 != self.emptiedReplica || self.mayKeepLog) }) {
+      self.lastKnown = awaited
+    } else {
+      (self.eligible, self.suspects, self.lastKnown) = ([], [], [])
     }
   }
 

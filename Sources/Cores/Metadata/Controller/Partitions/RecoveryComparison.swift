@@ -38,13 +38,21 @@ struct RecoveryComparison {
   /// Whether `other` has no committed record that `log` lacks.
   private func supersedes(_ log: LogEnd, _ other: LogEnd) -> Bool {
     if self.isAbandoned(log, beside: other) { return false }
+    if self.ends.allSatisfy({ $0.reachedEpoch < self.lossEpoch }) { return Self.contains(log, other) }
+    if other.reachedEpoch > max(self.knownEpoch, log.reachedEpoch) { return false }
     if other.leaderEpoch == .unknown { return self.supersedes(log, empty: other) }
-    if other.leaderEpoch > max(self.knownEpoch, log.reachedEpoch), log.reachedEpoch != .unknown { return false }
     let isCurrent: Bool = log.committedEpoch >= self.lossEpoch
     if let common = Self.commonEnd(log, other), common >= other.endOffset || (isCurrent && log.highWatermark > common) { return true }
     if isCurrent, log.committedEpoch > other.leaderEpoch { return true }
     let isLater: Bool = log.reachedEpoch >= other.leaderEpoch || (log.reachedEpoch == .unknown && self.lossEpoch == .unknown)
     return other.endOffset <= log.startOffset && isLater
+  }
+
+  /// The only evidence if nothing was written since an election that may have lost records: any log may be the one that it chose.
+  private static func contains(_ log: LogEnd, _ other: LogEnd) -> Bool {
+    Self.commonEnd(log, other) ?? .zero >= other.endOffset
+      || (log.startOffset == log.endOffset && other.startOffset == log.endOffset
+        && other.endOffset == log.endOffset)
   }
 
   /// All records of an emptied log were committed. A longer log may have parted from them, and would revive those before.

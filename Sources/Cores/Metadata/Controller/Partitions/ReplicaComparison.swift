@@ -27,7 +27,7 @@ struct ReplicaComparison {
   /// The unconfirmed replica with the longest log. A majority must have responded, with every unconfirmed replica that runs, and none may
   /// know of a commit that it lacks. One damaged disk does not mislead this if another former member is among them.
   var confirmed: NodeID? {
-    guard self.partition.awaitedReplicas.isEmpty, self.partition.isMajority(self.ends.map(\.replica)),
+    guard !self.partition.isRecovered, self.partition.isMajority(self.ends.map(\.replica)),
       self.partition.unconfirmedReplicas.allSatisfy(self.isAccountedFor),
       let best = Self.best(self.ends.filter { self.partition.unconfirmedReplicas.contains($0.replica) })
     else { return nil }
@@ -44,7 +44,7 @@ struct ReplicaComparison {
     let ends: [LogEnd] = self.ends.filter { awaited.contains($0.replica) }
     let logs: RecoveryComparison = .init(
       ends: ends, lossEpoch: max(self.partition.uncleanLeaderEpoch, self.resyncEpoch),
-      knownEpoch: LeaderEpoch(self.partition.leaderEpoch.rawValue - RecoveredMetadata.epochGap))
+      knownEpoch: self.partition.knownLeaderEpoch)
     let ranked: [LogEnd] = mutates(self.state.mutant, .recoveryRanksByEpoch) ? Self.best(ends).map { [$0] } ?? [] : logs.candidates
     guard let best = ranked.first(where: { log in !self.ends.contains { self.knowsCommit($0, missingFrom: log) } }) else { return nil }
     let start: Offset = logs.logStart(for: best)

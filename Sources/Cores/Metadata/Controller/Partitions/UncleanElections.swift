@@ -247,7 +247,7 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
       plan.election = .compared(comparison.member(beyond: chosen) ?? chosen)
     } else if let chosen = comparison.mostComplete {
       plan.election = .mostComplete(chosen)
-    } else if self.isForced || planner.rules(self.partition.topicID)?.allowsUnclean == true {
+    } else if self.isForced || (!partition.isRecovered && planner.rules(self.partition.topicID)?.allowsUnclean == true) {
       if let chosen = comparison.longest { plan.election = .unclean(chosen) }
     }
     // Somebody may have come who can lead without loss.

@@ -4,13 +4,15 @@ import time
 
 import pytest
 
-from changing_cluster import COMPACTION_OPTIONS, happens_within
-from compacted_backups import outage
+import single_requests as requests
+from changing_cluster import COMPACTION_OPTIONS, SMALL_SEGMENTS, happens_within
+from compacted_backups import PADDING, compact_away, outage, store_settings, write_padding
 from Harness.apus_process import apus
 from single_requests import TOPIC
 
 FIRST = [f"first-{number}:" + "a" * 1_500 for number in range(30)]
 SECOND = [f"second-{number}:" + "b" * 1_500 for number in range(30)]
+ON = {"remote.storage.enable": "true", "remote.log.delete.on.disable": "false", "local.retention.bytes": 5_000}
 OFF = {"remote.storage.enable": "false", "remote.log.delete.on.disable": "true", "local.retention.bytes": -2}
 
 pytestmark = pytest.mark.long
@@ -177,3 +179,74 @@ def test_an_abandoned_retention_deletes_nothing_at_the_next_start(cluster, tmp_p
     cluster.restart(1)
     cluster.expect_records([*FIRST[local_start(cluster, 1):], "last:value"])
     assert local_start(cluster, 1) <= len(FIRST)
+
+
+def test_a_follower_reads_its_election_together_with_tiering_being_turned_off_and_on(cluster):
+    write_singly(cluster, FIRST)
+    cluster.wait_for_backup(28)
+    alter(cluster, {"local.retention.bytes": 35_000})
+    cluster.wait_for(lambda: {local_start(cluster, number) for number in (1, 2, 3)} == {6}, "local retention")
+    cluster.delay_metadata(2)
+    # Ends the fetch of metadata that is under way.
+    cluster.alter("max.message.bytes", 999_999)
+    alter(cluster, OFF)
+    cluster.wait_for(lambda: not any(cluster.store.rglob("*.log*")), "the objects are deleted")
+    cluster.kill(1)
+    assert cluster.wait_for_leader() == 2
+    with outage(cluster):
+        alter(cluster, ON)
+        cluster.deliver_metadata()
+        assert not happens_within(4, lambda: local_start(cluster, 2) > 6)
+    cluster.expect_records(FIRST[6:])
+
+
+def test_a_slow_local_retention_outlasts_tiering_being_turned_off_and_on(cluster, tmp_path):
+    gate = tmp_path / "gate"
+    cluster.stop(1)
+    cluster.nodes[1].environment["SLOW_SUMMARY_FILE"] = str(gate)
+    cluster.restart(1)
+    cluster.reassign(1)
+    cluster.wait_for_isr(1)
+    write_singly(cluster, FIRST)
+    cluster.wait_for_backup(28)
+    gate.touch()
+    alter(cluster, ON)
+    assert not happens_within(2, lambda: local_start(cluster, 1))
+    alter(cluster, OFF)
+    cluster.wait_for(lambda: not any(cluster.store.rglob("*.log*")), "the objects are deleted")
+    with outage(cluster):
+        alter(cluster, ON)
+        cluster.wait_for_heartbeats(1)
+        gate.unlink()
+        assert not happens_within(3, lambda: local_start(cluster, 1))
+    cluster.expect_records(FIRST)
+
+
+def test_a_replica_is_down_while_the_remote_records_are_deleted(cluster):
+    write_singly(cluster, FIRST)
+    assert requests.set_own_config(cluster.nodes[2], 2, "log.local.retention.bytes", 5_000) is None
+    cluster.wait_for(lambda: local_start(cluster, 2) >= 26, "local retention")
+    cluster.stop(2)
+    alter(cluster, OFF)
+    cluster.wait_for(lambda: not any(cluster.store.rglob("*.log*")), "the objects are deleted")
+    alter(cluster, {"remote.log.delete.on.disable": "false"})
+    cluster.restart(2)
+    expect_on_the_follower(cluster, FIRST[local_start(cluster, 2):])
+
+
+@pytest.mark.parametrize("limit", [70_000, -1])
+def test_a_compacted_topic_becomes_tiered_in_two_steps(brokers, tmp_path, limit):
+    cluster = brokers(2, store_settings(tmp_path / "store"))
+    cluster.create_topic([1, 2], {"cleanup.policy": "compact", "retention.ms": -1, **SMALL_SEGMENTS}, records=["kept:old", "gone:secret"])
+    write_padding(cluster)
+    for _ in range(18):
+        cluster.close_segment()
+        cluster.wait_for_backup()
+    cluster.write(["kept:new", "gone"])
+    compact_away(cluster, lambda _, record: record.value in (b"old", b"secret"))
+    before = cluster.records()
+    cluster.alter("cleanup.policy", "delete")
+    cluster.wait_for_heartbeats()
+    alter(cluster, ON | {"retention.bytes": limit})
+    cluster.wait_for(lambda: all(local_start(cluster, number) > len(PADDING) for number in (1, 2)), "local retention")
+    assert not happens_within(2, lambda: cluster.records() != before)

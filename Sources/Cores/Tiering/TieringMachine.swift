@@ -165,11 +165,14 @@ public struct TieringMachine: Sendable {
       || stored.usableEnd(for: log.lineage) < stored.matchingEnd(of: log.lineage) || stored.mayHaveReplacedValues(of: log)
   }
 
-  /// Tiering may have been turned off and on again in changes that a follower read together. Its manifest then names deleted objects.
+  /// Tiering may have been turned off and on again in changes that a follower read together, perhaps with its election. Its manifest
+  /// then names deleted objects.
   private mutating func noteConfigChange(_ log: LocalLog) {
-    guard let offset = log.configOffset, offset != self.configOffset, log.role != .follower || self.pending == nil else { return }
+    guard let offset = log.configOffset, offset != self.configOffset else { return }
+    let isOwn: Bool = log.role.epoch.map { $0 == self.loadedEpoch || $0 == self.manifest?.revision.epoch } ?? false
+    guard isOwn || self.pending == nil else { return }
     self.configOffset = offset
-    guard log.role == .follower, self.manifest != nil else { return }
+    guard !isOwn, self.manifest != nil else { return }
     (self.manifest, self.loadedEpoch, self.check, self.wantsLoad) = (nil, nil, UploadCheck(), log.localRetentionEnd > .zero)
   }
 
@@ -304,16 +307,22 @@ public struct TieringMachine: Sendable {
   private func reconciled(_ stored: RemoteManifest, _ log: inout LocalLog, _ effects: inout [Effect]) throws(TieringFault) -> RemoteManifest
   {
     var wanted: RemoteManifest = stored
-    (wanted.trustedEnd, wanted.isWithdrawn, wanted.isBackup) = (nil, false, false)
+    (wanted.trustedEnd, wanted.isWithdrawn) = (nil, false)
+    // A topic can be neither backed up nor tiered for a while. Its old backup has yet to be replaced then.
+    if log.config.tiering != nil, !log.config.deletesRemoteLog { wanted.isBackup = false }
     if log.config.deletesRemoteLog {
       Self.advanceStart(of: &log, to: log.lineage.localStart, &effects)
       // If tiering is on again, replicas may have dropped their copies until the mark was stored. A heartbeat after that rules it out.
       wanted.isWithdrawn = !stored.isEmpty && !(stored.isWithdrawn && log.configConfirmedAt > self.manifestAt)
       if wanted.isWithdrawn { return wanted }
       if !stored.isEmpty { wanted.startOffset = log.lineage.start }
-      wanted.producers = nil
+      (wanted.producers, wanted.isBackup) = (nil, false)
       (wanted.pages, wanted.recent, wanted.diverged, wanted.epochs) = ([], [], [], LeaderEpochCache())
       return wanted
+    }
+    // This replica was down while tiering was turned off, and `remote.log.delete.on.disable` has been cleared since.
+    if log.config.uploads == nil, log.configOffset != nil, self.isStored, stored.isEmpty {
+      Self.advanceStart(of: &log, to: log.lineage.localStart, &effects)
     }
     // An earlier leader deleted records, and this one has not heard of it.
     let sharesStart: Bool = stored.matchingEnd(of: log.lineage) > stored.startOffset

@@ -48,6 +48,8 @@ public struct RetentionTicket: Sendable {
   var needsSnapshot: Bool = false
   var rebuild: SnapshotRebuild?
   var firstSegment: FirstSegmentFile?
+  /// Where the first segment that stays begins.
+  public internal(set) var end: Offset = .zero
 
   /// It removes nothing, and only makes a producer snapshot that the next ticket needs.
   public var isPreparation: Bool { self.rebuild != nil }
@@ -181,8 +183,9 @@ extension PartitionLog {
       generation: self.gate.generation, gate: self.gate, segments: zip(self.segments.all, decision.reasons).map { ($0.baseOffset, $1) },
       checkpoint: checkpoint, needsSnapshot: needsSnapshot)
     ticket.firstSegment = self.segments.firstFile
-    guard self.isTiered || self.start.keepsSummary else { return ticket }
     let end = self.segments[decision.reasons.count].baseOffset
+    ticket.end = end
+    guard self.isTiered || self.start.keepsSummary else { return ticket }
     var summary = self.isTiered ? self.remoteSummary(upTo: end) : RemoteLogSummary(startingAt: end)
     for segment in summaries[..<decision.reasons.count] { summary.maxTimestamp = max(summary.maxTimestamp, segment.largestTimestamp) }
     self.start.keepsSummary = true

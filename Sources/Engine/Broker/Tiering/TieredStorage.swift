@@ -28,6 +28,8 @@ final class TieredStorage: Sendable {
     self.lease = lease
   }
 
+  var isConfigured: Bool { self.node.config.tiering != nil }
+
   var measures: TieringMeasures? {
     guard let measures = self.state.withLock({ $0.logs })?.measures else { return nil }
     return self.node.config.tiering == nil && measures.partitions.isEmpty ? nil : measures

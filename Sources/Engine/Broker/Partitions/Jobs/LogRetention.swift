@@ -89,8 +89,16 @@ struct LogRetention: Sendable {
     }
   }
 
+  /// The local records below this offset may be dropped.
+  private func uploadedEnd(_ state: Partition.State) -> Offset {
+    // By a newer config, the objects may be gone. But a broker with a full disk may be unable to store that config.
+    let configOffset: Offset? = self.partition.surroundings.lease.currentConfigOffset(self.partition.environment)
+    guard configOffset != nil || self.partition.surroundings.directory.reserve.isShort else { return .zero }
+    return state.tiering.remote?.uploadedEnd(of: state.log.lineage, configOffset: configOffset) ?? .zero
+  }
+
   private func takeSegments(now: Timestamp, isPrepared: Bool = false, isDiskFull: Bool = false) throws(StorageError) -> SegmentRemoval? {
-    var expiryConfig: LogConfig?
+    var (expiryConfig, uploadedEnd): (LogConfig?, Offset) = (nil, .zero)
     let ticket = try self.partition.withAttachedLog { state throws(StorageError) -> RetentionTicket? in
       guard state.isInService else { return nil }
       let expiryTime: Timestamp? = self.expiryTime(state)
@@ -99,11 +107,7 @@ struct LogRetention: Sendable {
       if let permitted { state.log.noteTime(Timestamp(permitted.earliest.rawValue + permitted.spread.wholeMilliseconds)) }
       var now: Timestamp = min(now, expiryTime ?? permitted?.earliest ?? now)
       if self.partition.environment.makes(.expiresRecordsEarly) { now = Timestamp(now.rawValue + 1_000) }
-      // By a newer config, the objects may be gone. But a broker with a full disk may be unable to store that config.
-      let configOffset: Offset? = self.partition.surroundings.lease.currentConfigOffset(self.partition.environment)
-      let mayDrop: Bool = configOffset != nil || self.partition.surroundings.directory.reserve.isShort
-      let remote: RemotePartition? = mayDrop ? state.tiering.remote : nil
-      let uploadedEnd: Offset = remote?.uploadedEnd(of: state.log.lineage, configOffset: configOffset) ?? .zero
+      uploadedEnd = self.uploadedEnd(state)
       return try state.log.beginRetention(
         highWatermark: state.highWatermark, uploadedEnd: uploadedEnd, now: now, isDiskFull: isDiskFull, expiresRecords: expiryTime != nil)
     }
@@ -121,8 +125,14 @@ struct LogRetention: Sendable {
         // The role or the configs may have changed while the ticket ran.
         let isWanted: Bool =
           expiryConfig.map { $0.hasSameRetention(as: state.log.config) && (state.log.isTiered || self.expiryTime(state) != nil) } ?? true
-        let removal = try state.log.completeRetention(ticket, isCheckpointed: isCheckpointed, isWanted: isWanted)
+        // They can also have changed back, after the objects were deleted.
+        let isUploaded: Bool = !state.log.isTiered || min(uploadedEnd, ticket.end) <= max(self.uploadedEnd(state), state.log.logStartOffset)
+        let removal = try state.log.completeRetention(ticket, isCheckpointed: isCheckpointed, isWanted: isWanted && isUploaded)
         self.noteLogStart(&state, &effects)
+        // If the topic becomes tiered after a crash, an outdated checkpoint would pass for records in the object store.
+        if removal != nil, !state.log.isTiered, self.partition.surroundings.tiering.isConfigured {
+          LogStartRecorder(self.partition).storeIfNeeded(&state)
+        }
         if removal != nil, !state.log.isTiered || state.log.logStartOffset > before { start = state.log.logStartOffset }
         // Under the lock, as a deletion is: files are renamed by their paths, and a recreated topic has the same ones.
         do throws(DiskError) { try removal?.mark() } catch {

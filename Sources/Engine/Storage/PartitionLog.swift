@@ -47,6 +47,8 @@ public struct PartitionLog: Sendable {
   public internal(set) var isDownloading: Bool = false
   var replacement: PendingReplacement = PendingReplacement()
   var segmentList: SegmentListFile
+  /// The next compaction begins here, because the checkpoint is not of these segments.
+  var recompactionStart: Offset?
   /// The lowest offset at which a truncation has ended the log since `takeLowestStart`.
   var lowestCut: Offset = Offset(.max)
 

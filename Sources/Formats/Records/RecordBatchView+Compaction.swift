@@ -47,7 +47,7 @@ extension RecordBatchView {
   ///   - deleteHorizon: noted in what is left, if it has tombstones and none was noted before. The records keep their timestamps.
   ///   - marksHorizon: it is noted though there are no tombstones: for a marker that has nothing left to mark.
   public func remainder(
-    using workspace: RecordWorkspace, deleteHorizon: Timestamp, marksHorizon: Bool = false, keeps: (CompactedRecord) -> Bool
+    using workspace: RecordWorkspace, deleteHorizon: Timestamp?, marksHorizon: Bool = false, keeps: (CompactedRecord) -> Bool
   ) throws(BatchRefusal) -> BatchRemainder {
     try self.withRecords(using: workspace) { (bytes) throws(BatchRefusal) in
       var (kept, ranges) = (0, [Range<Int>]())
@@ -69,13 +69,13 @@ extension RecordBatchView {
         position = raw.end
       }
       if kept == 0 { return .nothing }
-      let setsHorizon = hasTombstones && self.deleteHorizon == nil
+      let setsHorizon = hasTombstones && self.deleteHorizon == nil && deleteHorizon != nil
       if kept == Int(self.header.recordCount), !setsHorizon { return .whole }
       var header = self.header
       header.recordCount = Int32(kept)
       if !header.attributes.isLogAppendTime { header.maxTimestamp = maxTimestamp }
       var records = ByteBuffer()
-      if setsHorizon {
+      if setsHorizon, let deleteHorizon {
         header.attributes.hasDeleteHorizon = true
         header.baseTimestamp = deleteHorizon
         let shift = self.header.baseTimestamp.rawValue &- deleteHorizon.rawValue

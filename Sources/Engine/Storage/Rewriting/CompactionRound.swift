@@ -16,6 +16,8 @@ public struct CompactionReport: Hashable, Sendable {
   public var keyCount = 0
   /// The log is compacted up to here.
   public var endOffset = Offset.zero
+  /// Records before the first dirty offset have never been compacted. They are probably from an old copy of the partition's directory.
+  var foundUncompacted: Bool = false
 }
 
 /// One round of compaction of one log: first it learns the last offset of each key in what was not compacted yet, then it writes the
@@ -208,19 +210,25 @@ struct CompactionRound: ~Copyable {
     let hasExpired = batch.deleteHorizon.map { now.rawValue &- $0.rawValue >= self.deletionGrace.wholeMilliseconds } ?? false
     // A marker with nothing to mark stays as long as a tombstone.
     let discardsAll = isDone && (!isControl || hasExpired)
+    // The earlier values of such a tombstone are still there, so it must not begin to expire.
+    let isUnmapped: Bool = !isControl && batch.deleteHorizon == nil && header.baseOffset < self.candidate.firstDirtyOffset
     let horizon = Timestamp(now.rawValue &+ self.clockSpread.wholeMilliseconds &+ self.deleteRetention.wholeMilliseconds)
     let remainder: BatchRemainder
     var removesTombstone: Bool = discardsAll && isControl && header.recordCount > 0
+    var keepsUnmapped: Bool = false
     do throws(BatchRefusal) {
-      remainder = try batch.remainder(using: self.workspace, deleteHorizon: horizon, marksHorizon: isDone && isControl) { record in
+      remainder = try batch.remainder(using: self.workspace, deleteHorizon: isUnmapped ? nil : horizon, marksHorizon: isDone && isControl) {
+        record in
         if discardsAll { return false }
         if isControl || record.offset >= self.endOffset { return true }
         guard let key = record.key else { return false }
         if let last = self.keys[KeyDigest(key)], record.offset < last { return false }
         if !record.hasValue, hasExpired { removesTombstone = true }
+        if !record.hasValue, isUnmapped { keepsUnmapped = true }
         return record.hasValue || !hasExpired
       }
     } catch { throw self.corrupt(error) }
+    if keepsUnmapped { self.report.foundUncompacted = true }
     if removesTombstone { self.removedTombstonesEnd = header.nextOffset }
     switch remainder {
     case .whole: return batch.bytes

@@ -42,7 +42,7 @@ extension PartitionLog {
   ) throws(StorageError) -> CompactionCandidate? {
     guard let config = config ?? self.config.compaction, self.segments.count > 1, !self.replacement.isUnderWay else { return nil }
     try self.requireOnline()
-    let compactedEnd = self.store.checkpoints.compactedEnd(of: self.topicPartition)
+    let compactedEnd = min(self.store.checkpoints.compactedEnd(of: self.topicPartition), self.recompactionStart ?? Offset(.max))
     var limit = min(highWatermark, end)
     if let unstable = try self.firstUnstableOffset(highWatermark: highWatermark) { limit = min(limit, unstable) }
     if limit <= max(compactedEnd, self.segments.baseOffset) { return nil }
@@ -116,7 +116,9 @@ extension PartitionLog {
   /// Notes that a compaction is done, for the next to begin where it ended.
   public mutating func endCompaction(_ report: CompactionReport) {
     guard self.state == .online, report.endOffset <= self.logEndOffset else { return }
-    self.store.checkpoints.setCompactedEnd(report.endOffset, of: self.topicPartition)
+    let known: Offset = self.recompactionStart == nil ? .zero : self.store.checkpoints.compactedEnd(of: self.topicPartition)
+    self.recompactionStart = report.foundUncompacted ? .zero : report.endOffset < known ? report.endOffset : nil
+    self.store.checkpoints.setCompactedEnd(max(known, report.endOffset), of: self.topicPartition)
   }
 
   // MARK: Sealing

@@ -1,0 +1,54 @@
+"""Deleted keys stay deleted when a partition's directory is put back from a copy that is older than the cleaner's checkpoint."""
+
+import shutil
+
+from changing_cluster import SMALL_SEGMENTS
+from single_requests import TOPIC
+
+RECORDS = ["kept:value", "deleted:value"]
+CONFIGS = {"delete.retention.ms": 100, **SMALL_SEGMENTS}
+
+
+def copy_partition(cluster, number):
+    """Returns a function that puts the copy back."""
+    directory = cluster.nodes[number].data / f"{TOPIC}-0"
+    cluster.stop(number)
+    copy = shutil.copytree(directory, f"{cluster.nodes[number].data}.old")
+    cluster.restart(number)
+
+    def restore():
+        cluster.stop(number)
+        shutil.rmtree(directory)
+        shutil.copytree(copy, directory)
+        cluster.restart(number)
+
+    return restore
+
+
+def compact_key_away(cluster, number):
+    cluster.wait_for(lambda: cluster.close_segment() or b"deleted" not in cluster.log_bytes(number), "compaction removes the key")
+
+
+def test_a_shorter_copy(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2], {"cleanup.policy": "compact", **CONFIGS}, records=[*RECORDS, "deleted"])
+    restore = copy_partition(cluster, 2)
+    cluster.wait_for_isr(1, 2)
+    compact_key_away(cluster, 2)
+    restore()
+    cluster.wait_for_isr(1, 2)
+    compact_key_away(cluster, 2)
+    cluster.stop(1)
+    cluster.expect_records(["kept:value"])
+
+
+def test_a_copy_of_the_same_length(brokers):
+    cluster = brokers(2)
+    cluster.create_topic([1], CONFIGS, records=[*RECORDS, "deleted"])
+    cluster.close_segment()
+    restore = copy_partition(cluster, 1)
+    cluster.alter("cleanup.policy", "compact")
+    cluster.expect_records(["kept:value", "deleted:"])
+    restore()
+    compact_key_away(cluster, 1)
+    cluster.expect_records(["kept:value"])

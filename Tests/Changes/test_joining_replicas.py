@@ -97,3 +97,17 @@ def test_targets_sync_what_was_committed_during_the_move(brokers):
     cluster.lose_power(4)
     cluster.restart(3, 4)
     cluster.expect_records(OLD)
+
+
+def test_a_follower_joins_although_the_marker_that_it_has_to_sync_is_in_a_new_segment(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2, 3], {"flush.policy": "os", "min.insync.replicas": 2, "segment.bytes": 4_096}, records=[])
+    transaction = requests.Transaction(cluster)
+    for _ in range(5):
+        cluster.write(["a:" + "x" * 3_900])
+        cluster.kill(3)
+        transaction.write(["a:" + "x" * 1_000])
+        transaction.end(commit=True)
+        transaction.write(["b:value"])
+        cluster.restart(3)
+        cluster.wait_for_isr(1, 2, 3)

@@ -71,7 +71,7 @@ extension FollowerMachine {
     // An answer to a request of another epoch, or from before a truncation.
     guard self.phase == .fetching, !self.isCutting else { return }
     if answer.mustSync {
-      self.owesSync = self.log.flushedOffset < self.log.logEndOffset
+      self.owedSyncEnd = self.log.flushedOffset < self.log.logEndOffset ? self.log.logEndOffset : nil
       self.requestFlushIfNeeded(into: &effects)
     }
     // It follows an append that was deferred, after which the leader has to start over anyway.
@@ -172,7 +172,10 @@ extension FollowerMachine {
     let before = self.durableEnd
     self.log.flushedOffset = min(max(self.log.flushedOffset, offset), self.log.logEndOffset)
     self.advanceHighWatermark(into: &effects)
-    let owedSync: Bool = exchange(&self.owesSync, with: false)
+    // The sync of a closed segment can come first.
+    let owedSync: Bool = self.owedSyncEnd != nil
+    if min(self.owedSyncEnd ?? .zero, self.log.logEndOffset) <= self.log.flushedOffset { self.owedSyncEnd = nil }
+    if self.owedSyncEnd != nil { self.requestFlushIfNeeded(into: &effects) }
     if before < self.log.logEndOffset || owedSync { self.resume(into: &effects) }
     if before < self.durableEnd, self.durableEnd < self.log.logEndOffset { self.reportDurableEnd(into: &effects) }
   }
@@ -181,7 +184,7 @@ extension FollowerMachine {
     let unflushed = self.log.logEndOffset - self.log.flushedOffset
     guard !self.flushIsRequested, unflushed > 0 else { return }
     let policy = self.settings.flushPolicy
-    guard policy.durability == .flushed || self.owesSync || unflushed >= policy.unflushedRecordsMax else { return }
+    guard policy.durability == .flushed || self.owedSyncEnd != nil || unflushed >= policy.unflushedRecordsMax else { return }
     self.flushIsRequested = true
     effects.append(.requestFlush)
   }

@@ -145,8 +145,8 @@ public struct FollowerMachine: Sendable {
   var leaderHighWatermark = Offset.unknown
   var leaderLogStartOffset = Offset.zero
   var flushIsRequested = false
-  /// The leader waits for a sync that this replica's own flush policy does not ask for.
-  var owesSync: Bool = false
+  /// The leader waits for a sync that this replica's own flush policy does not ask for, up to this offset.
+  var owedSyncEnd: Offset?
   /// The leader is told no later log start offset, because a crash would bring back the records above this one.
   var storedLogStartOffset: Offset
   var tombstones: MissedTombstoneRule = MissedTombstoneRule()

@@ -242,3 +242,15 @@ def test_a_forgotten_unclean_election_is_not_undone(brokers, change):
         cluster.apus("cluster", "unregister", 4)
     cluster.restart(1, 2)
     assert cluster.elected_leader() != 1
+
+
+def test_a_missing_log_is_not_created_again_without_the_elr(brokers):
+    cluster = brokers(3)
+    cluster.turn_off_elr()
+    cluster.create_topic([1, 2])
+    cluster.stop(2)
+    cluster.write(NEW)
+    recover_quorum(cluster)
+    cluster.replace_disk(1)
+    cluster.restart(1, 2, 3)
+    assert "only broker 1 has would be lost" in cluster.apus("cluster", "elect", "--unclean", "--all", "--preview").stdout

@@ -35,7 +35,7 @@ public enum MissingReplicaRule {
     if assigned == .lostDirectory, log == .found { return .open }
     let complete = partition.inSyncReplicas + partition.eligibleLeaderReplicas
     let former: [NodeID] = partition.lastKnownEligibleLeaderReplicas + partition.suspectReplicas
-    let isElectable = partition.assignedReplicas == [node] || (complete + former).contains(node)
+    let isElectable = partition.assignedReplicas == [node] || partition.isRecovered || (complete + former).contains(node)
     guard isElectable else { return .open }
     if assigned.isAmong(directories) { return log == .lost ? .reportLost : .open }
     // After a quorum recovery, nothing shows which replica is complete. An empty one must not count as having reported its log.

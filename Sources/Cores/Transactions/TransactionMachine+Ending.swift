@@ -20,11 +20,13 @@ extension TransactionMachine {
     }
     switch stored.state {
     case .ongoing:
+      self.entries[id]?.awaitsMarkers = !request.bumpsEpoch && stored.clientVersion == 2
       self.decide(id, request)
+      if self.entries[id]?.awaitsMarkers == true { return self.wait(id, .end(request), token, until: until) }
       self.answerProducer(id, token)
     case .prepareCommit, .prepareAbort:
       // With an epoch for each transaction this is the next one, without records.
-      if request.bumpsEpoch { return self.wait(id, .end(request), token, until: until) }
+      if request.bumpsEpoch || self.entries[id]?.awaitsMarkers == true { return self.wait(id, .end(request), token, until: until) }
       self.answerAgain(request, token, isCommitted: stored.state == .prepareCommit)
     case .completeCommit, .completeAbort, .empty, .dead, .prepareEpochFence:
       if request.bumpsEpoch, !request.isCommit { return self.abortNothing(id, request, token) }
@@ -113,6 +115,7 @@ extension TransactionMachine {
     }
     self.entries[id]!.stored = stored
     self.entries[id]!.unmarked = []
+    self.entries[id]?.awaitsMarkers = false
     self.store(id)
     let waiting = self.entries[id]!.waiting
     self.entries[id]!.waiting = []

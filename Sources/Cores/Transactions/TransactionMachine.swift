@@ -33,6 +33,8 @@ public struct TransactionMachine<Token: Sendable>: Sendable {
     var outcome: UInt64 = 0
     var timeout: TimerWheel<TransactionTimer>.Handle?
     var waiting: [Waiting] = []
+    /// The transaction had batches of version 2, and ends without a new epoch. Only its markers keep the next one's batches out of it.
+    var awaitsMarkers: Bool = false
   }
 
   let settings: TransactionSettings

@@ -212,12 +212,13 @@ def test_no_unclean_election_runs_by_itself(brokers, change):
     cluster.expect_records(OLD + NEW)
 
 
-@pytest.mark.parametrize("change", ["second recovery", "abandoned move", "deletion"])
-def test_a_forgotten_unclean_election_is_not_undone(brokers, change):
-    cluster = brokers(4)
+def elect_uncleanly_and_forget(cluster, records, deletes_before=False, deletes_after=False):
+    """Broker 2 takes over without the new records of broker 1, and gets these. The recovered metadata is from before that."""
     cluster.create_topic([1, 2])
     cluster.stop(2)
     cluster.write(NEW)
+    if deletes_before:
+        assert requests.delete_records(cluster.nodes[1], len(OLD + NEW)) is None
     cluster.stop(1)
     data = cluster.voter.data
     cluster.voter.pause()
@@ -225,14 +226,31 @@ def test_a_forgotten_unclean_election_is_not_undone(brokers, change):
     cluster.voter.resume()
     cluster.restart(2)
     cluster.apus("cluster", "elect", "--unclean", "--all")
-    cluster.write(["after:value"])
-    if change == "deletion":
-        assert requests.delete_records(cluster.nodes[2], len(OLD) + 1) is None
-    for node in (cluster.voter, *cluster.nodes.values()):
-        node.kill()
+    cluster.write(records)
+    if deletes_after:
+        assert requests.delete_records(cluster.nodes[2], len(OLD + records)) is None
+    for node in (cluster.nodes[2], cluster.voter):
+        node.stop()
     shutil.rmtree(data)
     os.rename(copy, data)
     recover_quorum(cluster)
+
+
+@pytest.mark.parametrize("is_emptied", [False, True], ids=["diverged", "emptied"])
+def test_a_follower_drops_what_a_forgotten_election_gave_up(brokers, is_emptied):
+    cluster = brokers(3)
+    later = [f"later-{number}:value" for number in range(10)]
+    elect_uncleanly_and_forget(cluster, later, deletes_before=is_emptied)
+    cluster.restart(1, 2, 3)
+    cluster.wait_for_isr(1, 2)
+    cluster.stop(2)
+    cluster.expect_records(OLD + later)
+
+
+@pytest.mark.parametrize("change", ["second recovery", "abandoned move", "deletion"])
+def test_a_forgotten_unclean_election_is_not_undone(brokers, change):
+    cluster = brokers(4)
+    elect_uncleanly_and_forget(cluster, ["after:value"], deletes_after=change == "deletion")
     cluster.restart(3)
     if change == "second recovery":
         recover_quorum(cluster)
@@ -254,3 +272,20 @@ def test_a_missing_log_is_not_created_again_without_the_elr(brokers):
     cluster.replace_disk(1)
     cluster.restart(1, 2, 3)
     assert "only broker 1 has would be lost" in cluster.apus("cluster", "elect", "--unclean", "--all", "--preview").stdout
+
+
+def test_an_unregistered_target_stays_assigned_without_the_elr(brokers):
+    cluster = brokers(4)
+    cluster.turn_off_elr()
+    cluster.create_topic([1])
+    cluster.stop(3)
+    cluster.reassign(2, 3)
+    cluster.wait_for_isr(1, 2)
+    cluster.stop(1)
+    cluster.write(NEW)
+    recover_quorum(cluster)
+    cluster.restart(1, 4)
+    cluster.apus("cluster", "unregister", 2)
+    cluster.restart(2)
+    cluster.apus("cluster", "elect", "--unclean", "--all")
+    cluster.expect_records(OLD + NEW)

@@ -262,7 +262,7 @@ struct PartitionPlan {
   /// Whether an unregistered broker has to stay in the assignment, so that an election still finds its log.
   func awaitsDeparted(_ node: NodeID) -> Bool {
     guard self.mayKeepLog, self.comparesLogs else { return false }
-    if self.partition.formerMembers.contains(node), !self.canCommit { return true }
+    if self.partition.isRecovered || (self.partition.formerMembers.contains(node) && !self.canCommit) { return true }
     return !self.addingReplicas.contains(node) && !self.holders.contains(where: self.mayLead)
   }
 

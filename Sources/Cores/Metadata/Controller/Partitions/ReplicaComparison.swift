@@ -35,7 +35,8 @@ struct ReplicaComparison {
   }
 
   /// `laterStart`: the leader has missed a deletion up to there.
-  typealias Recovered = (leader: NodeID, laterStart: Offset?, stale: [NodeID])
+  /// `mayFollowLoss`: a forgotten election may have been unclean, and the `stale` replicas may have what it gave up.
+  typealias Recovered = (leader: NodeID, laterStart: Offset?, stale: [NodeID], mayFollowLoss: Bool)
 
   /// The choice after a quorum recovery, once every replica has responded.
   var recovered: Recovered? {
@@ -48,7 +49,8 @@ struct ReplicaComparison {
     let ranked: [LogEnd] = mutates(self.state.mutant, .recoveryRanksByEpoch) ? Self.best(ends).map { [$0] } ?? [] : logs.candidates
     guard let best = ranked.first(where: { log in !self.ends.contains { self.knowsCommit($0, missingFrom: log) } }) else { return nil }
     let start: Offset = logs.logStart(for: best)
-    return (best.replica, start > best.startOffset ? start : nil, logs.replicas(behind: best))
+    let stale: [NodeID] = logs.replicas(behind: best)
+    return (best.replica, start > best.startOffset ? start : nil, stale, !stale.isEmpty && best.reachedEpoch > logs.knownEpoch)
   }
 
   /// A former member that has all of `confirmed`'s records, and has got further: it has more records, or has deleted more. If that

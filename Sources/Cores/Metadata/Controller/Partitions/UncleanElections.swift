@@ -241,7 +241,7 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
     if let chosen = recovered?.leader {
       // The longest log can be on a replica that left the ELR when it restarted.
       plan.election = partition.eligibleLeaderReplicas.contains(chosen) ? .compared(chosen) : .unclean(chosen)
-      if recovered?.laterStart != nil { plan.election = .mostComplete(chosen) }
+      if recovered?.laterStart != nil || recovered?.mayFollowLoss == true { plan.election = .mostComplete(chosen) }
       plan.staleReplicas = recovered?.stale ?? []
     } else if let chosen = confirmed {
       plan.election = .compared(comparison.member(beyond: chosen) ?? chosen)
@@ -259,7 +259,9 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
       let cause: String = end?.isSyncing == true ? "is still syncing it" : "its metadata is late"
       throw ApiError(.eligibleLeadersNotAvailable, "Broker \(leader) has the best log, but \(cause). Try again in a moment.")
     }
-    if plan.election == .mostComplete(leader) { change.electedLogStart = recovered?.laterStart ?? comparison.logStart(for: leader) }
+    if plan.election == .mostComplete(leader) {
+      change.electedLogStart = recovered.map { $0.laterStart ?? .zero } ?? comparison.logStart(for: leader)
+    }
     return Decision([.partitionChange(self.partition, change)], leader)
   }
 }

@@ -155,20 +155,23 @@ def test_a_recreated_topic_inherits_no_offset_with_its_own_retention(brokers):
     assert requests.committed_offset(node, "billing") == -1
 
 
-def test_a_transaction_with_batches_of_version_2_ends_without_a_new_epoch(brokers):
+@pytest.mark.parametrize("adds_again", [False, True], ids=["version 2 last", "version 1 last"])
+def test_a_transaction_with_batches_of_version_2_ends_without_a_new_epoch(brokers, adds_again):
     cluster = brokers(3)
     transaction = Transaction(cluster)
     coordinator = transaction.coordinator()
     first, leader = others(cluster, coordinator)
+    cluster.coordinator("billing", GROUP)
     cluster.create_topic([first, leader], records=[])
     transaction.write(["first:value"])
     cluster.delay_metadata(coordinator)
     cluster.reassign(leader)
     cluster.wait_for_isr(leader)
     write_in_version_2(cluster, transaction, "second:value")
-    commit = producer.EndTxnRequest[4](
-        transactional_id=transaction.name, producer_id=transaction.producer_id, producer_epoch=transaction.epoch, committed=True
-    )
+    who = {"transactional_id": transaction.name, "producer_id": transaction.producer_id, "producer_epoch": transaction.epoch}
+    if adds_again:
+        transaction.ask(producer.AddOffsetsToTxnRequest[3](group_id="billing", **who))
+    commit = producer.EndTxnRequest[4](committed=True, **who)
     # The producer would now send its next transaction's batches, which nothing could tell from this one's.
     assert requests.error(requests.call(cluster.nodes[coordinator], commit).error_code) == "CONCURRENT_TRANSACTIONS"
     cluster.deliver_metadata()

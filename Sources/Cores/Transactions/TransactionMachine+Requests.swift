@@ -120,7 +120,7 @@ extension TransactionMachine {
     // Before version 2, the request may be for a later transaction, and only a write shows that no other coordinator has taken over.
     if isNew || all.count > stored.partitions.count || min(version, stored.clientVersion) < 2 {
       if self.mutant != .forgetsPartitions || isNew { stored.partitions = all.sorted() }
-      stored.clientVersion = version
+      stored.clientVersion = isNew ? version : max(version, stored.clientVersion)
       self.entries[id]!.stored = stored
       self.store(id)
       if isNew { self.setTimeout(id) }

@@ -82,6 +82,8 @@ public struct TransactionMachine<Token: Sendable>: Sendable {
       for id in machine.ids(where: { !$0.stored.state.isAtRest }) {
         let state = machine.entries[id]!.stored.state
         if state == .ongoing { machine.setTimeout(id) }
+        // The log does not say which version its batches had.
+        machine.entries[id]?.awaitsMarkers = state.isPrepared
         if state.isPrepared, machine.mutant != .leavesDecisions { machine.mark(id) }
       }
       _ = machine.timers.insert(.expiration, at: machine.now + machine.settings.idExpirationCheckInterval)

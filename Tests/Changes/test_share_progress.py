@@ -12,7 +12,7 @@ from Harness.frame_relay import FrameRelay, frames
 from single_requests import TOPIC, Transaction
 
 GROUP = "workers"
-INITIALIZE_STATE, DELETE_STATE = 83, 86
+INITIALIZE_STATE, WRITE_STATE, DELETE_STATE = 83, 85, 86
 
 
 @pytest.fixture
@@ -190,8 +190,9 @@ def test_a_recovery_cuts_the_corrupt_tail_of_an_only_replica(cluster):
     assert work(cluster, len(later)) == later
 
 
-def test_a_late_deletion_outlasts_the_group_coordinator_and_its_records(cluster, request):
-    relay = LateRequest(cluster, DELETE_STATE)
+@pytest.mark.parametrize("api_key", [DELETE_STATE, WRITE_STATE], ids=["deletion", "write"])
+def test_a_late_request_outlasts_the_group_coordinator_and_its_records(cluster, request, api_key):
+    relay = LateRequest(cluster, None)
     request.addfinalizer(relay.server_close)
     compacted = {"cleanup.policy": "compact", "segment.bytes": 4_096}
     assert requests.create_topic(cluster.informed, [3, 1], compacted, name="__consumer_offsets")[0] is None
@@ -200,13 +201,14 @@ def test_a_late_deletion_outlasts_the_group_coordinator_and_its_records(cluster,
     cluster.create_topic([1])
     reset(cluster)
     assert work(cluster, len(OLD)) == OLD
+    relay.kept_key = api_key
+    cluster.write(NEW)
+    assert work(cluster, len(NEW)) == NEW
     cluster.apus("group", "delete", GROUP)
     for offset in range(300):
         assert requests.commit_offset(cluster.nodes[3], "filler", offset) is None
     cluster.wait_for(lambda: 0 < cluster.log_bytes(1, "__consumer_offsets").count(b"filler") < 150, "compaction")
     cluster.stop(3)
     reset(cluster)
-    assert work(cluster, len(OLD)) == OLD
     relay.deliver()
-    cluster.write(NEW)
-    assert work(cluster, len(NEW)) == NEW
+    assert work(cluster, len(OLD + NEW)) == OLD + NEW

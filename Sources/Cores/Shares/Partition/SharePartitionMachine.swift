@@ -215,7 +215,7 @@ public struct SharePartitionMachine: Sendable {
       (self.call, self.needsRead) = (.read, false)
       effects.append(.callCoordinator(.read(self.leaderEpoch)))
     } else if var update = self.records?.takeUnsaved() {
-      (update.stateEpoch, update.leaderEpoch) = (self.stored.stateEpoch, self.leaderEpoch)
+      (update.stateEpoch, update.resetID, update.leaderEpoch) = (self.stored.stateEpoch, self.stored.resetID, self.leaderEpoch)
       self.call = .write(update, exchange(&self.waiting, with: []))
       effects.append(.callCoordinator(.write(update)))
     }

@@ -58,6 +58,9 @@ public struct ShareState: Equatable, Sendable {
 
   /// Rises when the group's offsets are reset.
   public var stateEpoch: Int32
+  /// The ID of the request that initialized it. A group that is deleted and created again can have the same epoch, but not the same ID.
+  /// Kafka and earlier releases have 0.
+  public var resetID: UInt64 = 0
   public var leaderEpoch: LeaderEpoch
   /// All records before it are finished. `unknown` until the partition's leader has applied `share.auto.offset.reset`.
   public private(set) var startOffset: Offset
@@ -108,6 +111,7 @@ public struct ShareState: Equatable, Sendable {
     }
     var state: ShareState = .init(stateEpoch: self.stateEpoch, leaderEpoch: self.leaderEpoch, startOffset: min(self.startOffset, end))
     state.merge(ShareState(startOffset: state.startOffset, batches: kept))
+    state.resetID = self.resetID
     return state
   }
 
@@ -115,7 +119,8 @@ public struct ShareState: Equatable, Sendable {
   func continues(_ earlier: ShareState) -> Bool {
     var merged: ShareState = self
     for batch in earlier.batches { merged.add(batch) }
-    return self.stateEpoch == earlier.stateEpoch && self.startOffset == earlier.startOffset && merged.batches == self.batches
+    return (self.stateEpoch, self.resetID, self.startOffset) == (earlier.stateEpoch, earlier.resetID, earlier.startOffset)
+      && merged.batches == self.batches
   }
 
   mutating func merge(_ update: ShareState) {

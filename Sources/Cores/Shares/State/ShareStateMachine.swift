@@ -144,6 +144,7 @@ public struct ShareStateMachine<Token: Sendable>: Sendable {
       var state: ShareState = ShareState(
         stateEpoch: epoch, leaderEpoch: max(entry?.state.leaderEpoch ?? leaderEpoch, leaderEpoch), startOffset: start,
         finishedCount: start < .zero ? -1 : 0)
+      state.resetID = id
       state.merge(ShareState(startOffset: start, batches: QueueProgress(start: start, deliveries: deliveries).batches))
       self.write(.snapshot(key, snapshotEpoch: entry.map { $0.snapshotEpoch &+ 1 } ?? 0, state, time), &effects)
     case .read(let epoch, let history):
@@ -164,6 +165,7 @@ public struct ShareStateMachine<Token: Sendable>: Sendable {
       guard let entry else { return .failure(.missingShareState) }
       if update.leaderEpoch != .unknown, update.leaderEpoch < entry.state.leaderEpoch { return .failure(ApiError(.fencedLeaderEpoch)) }
       if update.stateEpoch != -1, update.stateEpoch < entry.state.stateEpoch { return .failure(ApiError(.fencedStateEpoch)) }
+      if update.resetID != 0, update.resetID != entry.state.resetID { return .failure(ApiError(.fencedStateEpoch)) }
       // Kafka takes the start offset of the last record, even if it is lower.
       update.advance(to: entry.state.startOffset)
       self.write(.update(key, snapshotEpoch: entry.snapshotEpoch, update), &effects)

@@ -120,7 +120,8 @@ extension ReadShareGroupStateRequest: ShareStateMessage {
         return .init(partition: index, errorCode: result.code, errorMessage: result.error?.message)
       }
       return .init(
-        partition: index, stateEpoch: state.stateEpoch, startOffset: state.startOffset.rawValue, stateBatches: .init(encoding: state))
+        partition: index, stateEpoch: state.stateEpoch, startOffset: state.startOffset.rawValue, stateBatches: .init(encoding: state),
+        resetId: Int64(bitPattern: state.resetID))
     }
     return Response(results: nestByTopic(outcomes, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
   }
@@ -128,8 +129,9 @@ extension ReadShareGroupStateRequest: ShareStateMessage {
   static func outcomes(_ response: Response) -> [ShareStateOutcome] {
     response.results.flatMap { topic in
       topic.partitions.map { each in
-        let state: ShareState = .init(
+        var state: ShareState = .init(
           stateEpoch: each.stateEpoch, startOffset: Offset(each.startOffset), batches: each.stateBatches.decoded)
+        state.resetID = UInt64(bitPattern: each.resetId)
         return outcome(topic.topicId, each.partition, each.errorCode, each.errorMessage, state)
       }
     }
@@ -140,9 +142,10 @@ extension WriteShareGroupStateRequest: ShareStateMessage {
   var items: [ShareStateItem] {
     self.topics.flatMap { topic in
       topic.partitions.map { each in
-        let update: ShareState = ShareState(
+        var update: ShareState = ShareState(
           stateEpoch: each.stateEpoch, leaderEpoch: LeaderEpoch(each.leaderEpoch), startOffset: Offset(each.startOffset),
           finishedCount: each.deliveryCompleteCount, batches: each.stateBatches.decoded)
+        update.resetID = UInt64(bitPattern: each.resetId)
         return (TopicIDPartition(topic.topicId, index: each.partition), .write(update))
       }
     }
@@ -153,7 +156,7 @@ extension WriteShareGroupStateRequest: ShareStateMessage {
       guard case .write(let update) = request else { preconditionFailure("mixed requests") }
       return PartitionData(
         partition: index, stateEpoch: update.stateEpoch, leaderEpoch: update.leaderEpoch.rawValue, startOffset: update.startOffset.rawValue,
-        deliveryCompleteCount: update.finishedCount, stateBatches: .init(encoding: update))
+        deliveryCompleteCount: update.finishedCount, stateBatches: .init(encoding: update), resetId: Int64(bitPattern: update.resetID))
     }
     self.init(groupId: group, topics: nestByTopic(items, topic: { .init(topicId: $0, partitions: $1) }, entry: entry))
   }

@@ -49,7 +49,8 @@ extension ShareStateRecord {
         startOffset: state.startOffset.rawValue,
         deliveryCompleteCount: state.finishedCount, createTimestamp: time.rawValue, writeTimestamp: time.rawValue,
         stateBatches: .init(encoding: state),
-        epochStarts: state.epochStarts.map { .init(epoch: $0.epoch.rawValue, startOffset: $0.offset.rawValue) })
+        epochStarts: state.epochStarts.map { .init(epoch: $0.epoch.rawValue, startOffset: $0.offset.rawValue) },
+        resetId: Int64(bitPattern: state.resetID))
       return (Self.tombstone(key).stored.key, value.encodedVersionPrefixed(version: 0).buffer)
     case .update(let key, let epoch, let state):
       let stored: ShareUpdateKey = .init(groupId: key.group, topicId: key.partition.topicID, partition: key.partition.partition.rawValue)
@@ -74,6 +75,7 @@ extension ShareStateRecord {
         stateEpoch: snapshot.stateEpoch, leaderEpoch: LeaderEpoch(snapshot.leaderEpoch), startOffset: Offset(snapshot.startOffset),
         finishedCount: snapshot.deliveryCompleteCount, batches: snapshot.stateBatches.decoded)
       state.epochStarts = snapshot.epochStarts.map { .init(LeaderEpoch($0.epoch), at: Offset($0.startOffset)) }
+      state.resetID = UInt64(bitPattern: snapshot.resetId)
       self = .snapshot(key, snapshotEpoch: snapshot.snapshotEpoch, state, Timestamp(snapshot.writeTimestamp))
     } else if let value {
       let update: ShareUpdateValue = try ShareUpdateValue(decodingVersionPrefixed: value)

@@ -1,7 +1,8 @@
 import Base
-import Groups
 import Model
 import Testing
+
+@testable import Groups
 
 @Suite("Committed offsets") struct CommittedOffsetTests {
   @Test("Offsets are kept by partition, the last one counts, also for the next coordinator")
@@ -116,6 +117,19 @@ import Testing
     #expect(story.offsets().isEmpty && story.describe()?.state == "Dead")
     story.failOver()
     #expect(story.describe()?.state == "Dead")
+  }
+
+  @Test("A static member that returns with another subscription keeps the offsets of the partitions that it still has")
+  func staticMemberWithOtherTopics() throws {
+    let story = GroupStory { $0.offsetRetention = .seconds(60) }
+    let join = story.send(story.joining(instance: "i", session: .seconds(1_800)))
+    story.pass(.milliseconds(1))
+    let member = try #require(story.join(join)).member
+    _ = story.syncs(member, 1, [(member, ConsumerAssignment.write([TopicPartition("t", PartitionID(0))]))])
+    for topic in ["t", "unread"] { #expect(story.commit(1, topic: topic, member: member, generation: 1) == ErrorCode.none) }
+    story.send(story.joining(instance: "i", topics: ["u"], session: .seconds(1_800)))
+    story.pass(.seconds(1_500))
+    #expect(story.offsets() == ["t-0": 1])
   }
 
   @Test("Offsets are deleted by topic unless a member reads it, and a group unless it has members")

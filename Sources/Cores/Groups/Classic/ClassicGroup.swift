@@ -229,6 +229,8 @@ struct ClassicGroup<Token: Sendable>: Sendable {
     for member in self.members.values {
       guard let subscription = ConsumerSubscription(reading: member.metadata(for: name)) else { return nil }
       topics.formUnion(subscription.topics)
+      // A static member can return with another subscription, and keeps its partitions until the next rebalance.
+      if member.instance != nil { topics.formUnion(ConsumerAssignment.read(member.assignment).map(\.topic)) }
     }
     return topics
   }

@@ -20,6 +20,9 @@ struct PeerClocksTests {
     clocks.note(Timestamp(1_000), of: NodeID(2), now: .origin)
     clocks.note(Timestamp(9_000_000), of: NodeID(1), now: .origin + .seconds(60))
     #expect(clocks.reference(for: NodeID(1), in: image, now: .origin + .seconds(60)) == Timestamp(61_000))
+    // An earlier release, which reports no clock.
+    clocks.note(.none, of: NodeID(3), now: .origin + .seconds(60))
+    #expect(clocks.reference(for: NodeID(1), in: image, now: .origin + .seconds(60)) == Timestamp(61_000))
   }
 
   @Test func aNewControllerWaitsTenSecondsForTheClockOfAFencedBroker() throws {

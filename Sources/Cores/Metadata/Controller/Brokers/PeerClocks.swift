@@ -24,7 +24,7 @@ public struct PeerClocks: Sendable {
   public mutating func note(_ time: Timestamp, of node: NodeID, now: Instant) {
     self.period = (self.period.flatMap { now - $0.upperBound <= .seconds(60) ? min($0.lowerBound, now) : nil } ?? now)...now
     // The same in any order.
-    if self.readings[node] == nil { self.readings = self.readings.filter { now - $0.value.at <= Self.ageMax } }
+    if self.readings[node] == nil, time.rawValue > 0 { self.readings = self.readings.filter { now - $0.value.at <= Self.ageMax } }
     self.readings[node] = Reading(time: Timestamp(min(time.rawValue, .max / 2)), at: now)
   }
 

@@ -51,6 +51,8 @@ public struct RemoteManifest: Hashable, Sendable {
   public var isUnwritten: Bool { self.revision.epoch == .unknown }
   /// Whether replicas may drop local records that it has.
   public var replacesLocalRecords: Bool { !self.isWithdrawn && !self.isBackup }
+  /// An upload continues the producers before it, so it would forget their open transactions.
+  var lacksProducers: Bool { self.producers == nil && !self.isEmpty }
   public var isEmpty: Bool { self.recent.isEmpty && self.pages.isEmpty }
   public var endOffset: Offset { (self.recent.last ?? self.pages.last?.segments.last)?.endOffset ?? self.startOffset }
   public var segments: FlattenSequence<[[RemoteSegment]]> { (self.pages.map { $0.segments } + [self.recent]).joined() }

@@ -253,7 +253,9 @@ public struct TieringMachine: Sendable {
     guard mayWrite, self.isStored || !due.isEmpty || !log.config.deletesRemoteLog && wanted != stored else { return nil }
     if !self.hasClaimed || wanted != stored { return self.commit(wanted, epoch) }
     if due.isEmpty || !self.hasCleanupFailed || self.audit != nil, let cleanup = self.cleanup(of: stored) { return cleanup }
-    return due.isEmpty ? nil : .upload(due.map { RemoteSegment(id: self.newID(epoch), offsets: $0) }, epochs: log.lineage.epochs)
+    if due.isEmpty { return nil }
+    if stored.lacksProducers { return .findProducers(stored) }
+    return .upload(due.map { RemoteSegment(id: self.newID(epoch), offsets: $0) }, epochs: log.lineage.epochs)
   }
 
   private mutating func comparison(_ log: LocalLog, _ effects: inout [Effect]) -> Request? {
@@ -295,6 +297,7 @@ public struct TieringMachine: Sendable {
       if self.check.hasDoubt { self.backup?.noteMissingObjects() }
     }
     if !self.holdsCompaction, !self.hasCleanupFailed || self.audit != nil, let cleanup = self.cleanup(of: stored) { return cleanup }
+    if !self.holdsCompaction, stored.lacksProducers, log.config.uploads?.copies == true { return .findProducers(stored) }
     let dueEnd: Offset = self.schedule.flatMap { $0.epoch == epoch ? $0.dueEnd(log) : nil } ?? .zero
     switch self.backup?.next(stored, log, dueEnd: dueEnd) {
     case .upload(let offsets): return .upload([RemoteSegment(id: self.newID(epoch), offsets: offsets)], epochs: log.lineage.epochs)

@@ -186,7 +186,7 @@ private struct Replica {
         store.names.insert(segments[index].name(ofPart: 0))
         store.records[segments[index].id] = self.records.filter { (base..<end).contains($0.offset) }
       }
-      return .uploaded(segments)
+      return .uploaded(segments, producers: ProducerTable())
     case .list: return .listed(store.names.sorted() + [RemoteManifest.objectName], nextToken: nil)
     case .delete(let names): store.names.subtract(names)
     case .resume, .lead: self.log.role = .follower
@@ -420,6 +420,22 @@ private struct Replica {
     case .request(.lead): #expect(!isUnclean && start == 200)
     case .request(let request): #expect(isUnclean && request == .resume(stored.summary, nil, LeaderEpoch(2)))
     }
+  }
+
+  @Test(arguments: [false, true])
+  func producersThatTheManifestLacksAreReadBeforeItIsContinued(isCompacted: Bool) {
+    var (store, successor) = (self.uploaded().0, Replica(epochs: [(0, 0), (1, 105)], end: 155))
+    if isCompacted { successor.makeCompacted() }
+    store.manifest?.producers = nil
+    for _ in 0..<3 { successor.tick(&store) }
+    let steps = successor.requests.compactMap { request in
+      switch request {
+      case .findProducers: "find"
+      case .upload: "upload"
+      default: nil
+      }
+    }
+    #expect(steps.first == "find" && Set(steps.dropFirst()) == ["upload"])
   }
 
   @Test func aGapIsReportedAndNothingIsWritten() {

@@ -47,16 +47,19 @@ final class CheckpointCopy: Sendable {
 
   /// Without the offsets of deleted topics, which would delete the records of a new one with the same name. Under a default of
   /// `flush.policy=os`, nothing else shows that an earlier release has run here.
-  func currentOffsets(_ content: Content) -> [TopicPartition: Offset] {
-    content.offsets.filter { partition, _ in
-      let ids: [KafkaUUID] = [content.topicIDs[partition] ?? .zero, self.topicID(of: partition)]
-      return ids[0] == ids[1] || ids.contains(.zero)
+  func currentOffsets(_ content: Content?) throws(DiskError) -> [TopicPartition: Offset]? {
+    guard let content else { return nil }
+    var current: [TopicPartition: Offset] = [:]
+    for (partition, offset) in content.offsets.ordered(by: { $0.key < $1.key }) {
+      let ids: [KafkaUUID] = [content.topicIDs[partition] ?? .zero, try self.topicID(of: partition)]
+      if ids[0] == ids[1] || ids.contains(.zero) { current[partition] = offset }
     }
+    return current
   }
 
-  /// Zero if it cannot be read.
-  private func topicID(of partition: TopicPartition) -> KafkaUUID {
-    let text: String? = try? SmallFile.readText("\(self.names.path)/\(partition)/\(LogFileName.partitionMetadata)", on: self.disk)
+  /// Zero if the file is missing or corrupt.
+  private func topicID(of partition: TopicPartition) throws(DiskError) -> KafkaUUID {
+    let text: String? = try SmallFile.readText("\(self.names.path)/\(partition)/\(LogFileName.partitionMetadata)", on: self.disk)
     return text.flatMap(PartitionMetadataFile.topicID) ?? .zero
   }
 
@@ -65,7 +68,8 @@ final class CheckpointCopy: Sendable {
     let known: [TopicPartition: KafkaUUID] = self.topicIDs.withLock { $0 }
     var (ids, rows): ([TopicPartition: KafkaUUID], [String]) = ([:], [])
     for (partition, offset) in offsets.ordered(by: { $0.key < $1.key }) {
-      let id: KafkaUUID = known[partition] ?? self.topicID(of: partition)
+      // One unreadable log must not fail the directory. The next write tries again.
+      let id: KafkaUUID = known[partition] ?? (try? self.topicID(of: partition)) ?? .zero
       if id != .zero { ids[partition] = id }
       rows.append("\(partition.topic) \(partition.partition) \(offset) \(id)")
     }

@@ -66,16 +66,13 @@ final class CheckpointStore: Sendable {
     let (copiedStarts, copiedTombstones): ([TopicPartition: Offset]?, [TopicPartition: Offset]?) = (starts?.offsets, tombstones?.offsets)
     var tables = Tables(isInDoubt: isInDoubt)
     tables.recoveryPoints = try Self.read(LogDirectoryFile.recoveryPoints, disk, directory, &notices)
-    tables.logStartOffsets = try Self.read(LogDirectoryFile.logStartOffsets, disk, directory, &notices) { [copy = self.startCopy] in
-      starts.map(copy.currentOffsets)
-    }
+    tables.logStartOffsets = try Self.read(LogDirectoryFile.logStartOffsets, disk, directory, &notices, copy: (self.startCopy, starts))
     if tables.logStartOffsets.offsets != copiedStarts ?? [:] { tables.logStartOffsets.isChanged = true }
     tables.highWatermarks = try Self.read(LogDirectoryFile.highWatermarks, disk, directory, &notices)
     tables.compactedEnds = try Self.read(LogDirectoryFile.compactedEnds, disk, directory, &notices)
     tables.gapsEnds = try Self.read(LogDirectoryFile.gapsEnds, disk, directory, &notices)
-    tables.removedTombstones = try Self.read(LogDirectoryFile.removedTombstones, disk, directory, &notices) {
-      [copy = self.tombstonesCopy] in tombstones.map(copy.currentOffsets)
-    }
+    tables.removedTombstones = try Self.read(
+      LogDirectoryFile.removedTombstones, disk, directory, &notices, copy: (self.tombstonesCopy, tombstones))
     if tables.removedTombstones.offsets != copiedTombstones ?? [:] { tables.removedTombstones.isChanged = true }
     tables.mayMissGaps = tables.recoveryPoints.isChanged || tables.compactedEnds.isChanged || tables.gapsEnds.isChanged
     let gapsFile = try onDisk { () throws(DiskError) in try disk.kind(of: directory + "/" + LogDirectoryFile.gapsEnds) }
@@ -96,12 +93,12 @@ final class CheckpointStore: Sendable {
 
   private static func read(
     _ name: String, _ disk: any DiskPort, _ directory: String, _ notices: inout [StorageNotice],
-    copy: () -> [TopicPartition: Offset]? = { nil }
+    copy: (file: CheckpointCopy, content: CheckpointCopy.Content?)? = nil
   ) throws(StorageError) -> Table {
     let path = directory + "/" + name
     let text: String? = try onDisk { () throws(DiskError) in try SmallFile.readText(path, on: disk) }
     guard let offsets = text.flatMap(CheckpointText.offsets) else {
-      if let copy = copy() {
+      if let copy = try onDisk({ () throws(DiskError) in try copy?.file.currentOffsets(copy?.content) }) {
         notices.append(.checkpointRestored(path: path))
         return Table(offsets: copy, isChanged: true)
       }

@@ -60,7 +60,9 @@ extension IndexFile where Entry == AbortedTransaction {
       _ = try self.walk(skippingWhile: { $0.lastOffset < offset }, take)
     } catch {
       guard error.damagedFile != nil else { throw error }
-      for index in 0..<((try? self.count()) ?? 0) { _ = (try? self.entry(at: index)).map(take) }
+      for index in 0..<self.knownCount {
+        do throws(StorageError) { _ = take(try self.entry(at: index)) } catch { if error.damagedFile == nil { throw error } }
+      }
     }
     return found
   }

@@ -245,6 +245,25 @@ def test_nothing_was_lost(undisturbed):
     assert not moves.load.errors() and totals["acknowledged"] == totals["sent"]
 
 
+def test_a_drain_names_the_target_that_it_waits_for(cluster, topic):
+    three = cluster(3)
+    three.apus("topic", "create", topic, "--replica-assignment", "1:2")
+    three.wait_for_metadata()
+    producer = Producer({"bootstrap.servers": three.bootstrap, "acks": "all", "batch.size": 10_000})
+    for value in range(BALLAST * 2):
+        producer.produce(topic, b"%01000d" % value)
+    assert producer.flush(60) == 0
+
+    command = [BINARY, "cluster", "drain", "1", "--throttle", THROTTLE, "--bootstrap", three.bootstrap]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as drain:
+        try:
+            three.wait_until(lambda: 3 in three.partitions(topic)[0]["replicas"], "the move begins")
+            three.nodes[3].kill()
+            assert any("Waiting for broker 3" in line for line in drain.stderr)
+        finally:
+            drain.kill()
+
+
 def test_a_drain_goes_elsewhere_when_its_target_stays_dead(cluster, topic):
     three = cluster(3, {"reassignment.target.timeout.ms": 1000})
     # A partition on each, so that none is taken for drained.

@@ -46,9 +46,16 @@ package struct ReassignmentRun {
 
   /// Waits until none of the partitions is being reassigned any more.
   package func wait(for partitions: [TopicPartition], progress: (([ReassignmentProgress]) -> Void)?) async throws {
+    var reported: Set<Int32> = []
     while true {
       let left = try await self.admin.listReassignments(partitions)
       if left.isEmpty { return }
+      // A failure here only delays the note.
+      if let alive = try? await self.admin.describeCluster().brokers.map(\.id) {
+        let down: Set<Int32> = Set(left.values.flatMap(\.adding)).subtracting(alive)
+        for id in down.subtracting(reported).sorted() { self.log("Waiting for broker \(id), which is to get replicas and is down.") }
+        reported = down
+      }
       if let progress {
         let survey = try await ReplicaSurvey.take(self.admin, topics: Set(left.keys.map(\.topic)).sorted())
         progress(survey.progress(left))

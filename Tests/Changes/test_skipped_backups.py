@@ -87,18 +87,19 @@ def test_a_new_replica_gets_a_value_that_the_backup_lacks_after_an_unclean_elect
 def test_a_damaged_last_object_does_not_cost_a_follower_the_earlier_ones(cluster):
     cluster.create_topic([1, 2], CONFIGS | {"min.compaction.lag.ms": HOUR_MS}, records=["key:old"])
     cluster.write(["key:new"])
-    write_padding(cluster)
-    cluster.wait_for_backup()
-    # The last object is uploaded after the compaction, and its records stay on both disks.
-    cluster.alter("remote.log.copy.disable", "true")
-    tail = [f"tail-{number}:" + "t" * 1_500 for number in range(6)]
-    write_padding(cluster, tail)
+    # An object has at most 65 segments, so the backup that replaces the first one has two.
+    padding = [f"padding-{number}:" + "p" * 3_000 for number in range(67)]
+    write_padding(cluster, padding)
+    cluster.close_segment()
     cluster.alter("min.compaction.lag.ms", 0)
     back_up_compacted_log(cluster)
     cluster.stop(2)
     become_tiered(cluster)
+    cluster.wait_for_backup()
     disable_copying(cluster)
-    with objects(cluster)[-1].open("r+b") as file:
+    last = objects(cluster)[-1]
+    assert int(last.name[:20]) >= local_start(cluster, 1), "the damaged records must be on both disks"
+    with last.open("r+b") as file:
         file.seek(40)
         file.write(b"damaged!")
     cluster.restart(2)
@@ -114,7 +115,7 @@ def test_a_damaged_last_object_does_not_cost_a_follower_the_earlier_ones(cluster
 
     assert cluster.wait_for_leader() == 1
     cluster.write(["last:value"])
-    cluster.expect_records(["key:new", *PADDING, *tail, "last:value"], ignored=["key:old"])
+    cluster.expect_records(["key:new", *padding, "last:value"], ignored=["key:old"])
 
 
 def test_followers_keep_their_complete_logs_after_a_compared_election(cluster):

@@ -190,25 +190,52 @@ def test_a_recovery_cuts_the_corrupt_tail_of_an_only_replica(cluster):
     assert work(cluster, len(later)) == later
 
 
-@pytest.mark.parametrize("api_key", [DELETE_STATE, WRITE_STATE], ids=["deletion", "write"])
-def test_a_late_request_outlasts_the_group_coordinator_and_its_records(cluster, request, api_key):
-    relay = LateRequest(cluster, None)
+def start_with_forgetful_coordinator(cluster, request, api_key):
+    relay = LateRequest(cluster, api_key)
     request.addfinalizer(relay.server_close)
     compacted = {"cleanup.policy": "compact", "segment.bytes": 4_096}
     assert requests.create_topic(cluster.informed, [3, 1], compacted, name="__consumer_offsets")[0] is None
     assert requests.create_topic(cluster.informed, [2], name="__share_group_state")[0] is None
     cluster.wait_for_metadata()
     cluster.create_topic([1])
+    return relay
+
+
+def forget_deleted_group(cluster):
+    for offset in range(300):
+        assert requests.commit_offset(cluster.nodes[3], "filler", offset) is None
+    cluster.wait_for(lambda: 0 < cluster.log_bytes(1, "__consumer_offsets").count(b"filler") < 150, "compaction")
+    cluster.stop(3)
+
+
+@pytest.mark.parametrize("api_key", [DELETE_STATE, WRITE_STATE], ids=["deletion", "write"])
+def test_a_late_request_outlasts_the_group_coordinator_and_its_records(cluster, request, api_key):
+    relay = start_with_forgetful_coordinator(cluster, request, None)
     reset(cluster)
     assert work(cluster, len(OLD)) == OLD
     relay.kept_key = api_key
     cluster.write(NEW)
     assert work(cluster, len(NEW)) == NEW
     cluster.apus("group", "delete", GROUP)
-    for offset in range(300):
-        assert requests.commit_offset(cluster.nodes[3], "filler", offset) is None
-    cluster.wait_for(lambda: 0 < cluster.log_bytes(1, "__consumer_offsets").count(b"filler") < 150, "compaction")
-    cluster.stop(3)
+    forget_deleted_group(cluster)
     reset(cluster)
     relay.deliver()
     assert work(cluster, len(OLD + NEW)) == OLD + NEW
+
+
+@pytest.mark.parametrize("is_reset", [True, False], ids=["reset", "subscription"])
+def test_a_new_group_does_not_take_the_state_that_a_late_reset_has_left(cluster, request, is_reset):
+    relay = start_with_forgetful_coordinator(cluster, request, INITIALIZE_STATE)
+    reset(cluster, "--to-offset", 90)
+    cluster.apus("group", "delete", GROUP)
+    # The share coordinator forgets which requests it has applied.
+    cluster.stop(2)
+    cluster.restart(2)
+    before = cluster.log_bytes(2, "__share_group_state")
+    cluster.wait_for(lambda: relay.deliver() or cluster.log_bytes(2, "__share_group_state") != before, "the late copy is applied")
+    forget_deleted_group(cluster)
+    if is_reset:
+        reset(cluster)
+    else:
+        cluster.apus("group", "config", GROUP, "--set", "share.auto.offset.reset=earliest")
+    assert work(cluster, len(OLD)) == OLD

@@ -39,12 +39,16 @@ struct ShareStateTests {
     for _ in 0..<2 { _ = try story.ask(reset).get() }
     _ = try story.ask(.write(ShareState(stateEpoch: 2, leaderEpoch: .unknown, startOffset: Offset(8)))).get()
     _ = try story.ask(reset).get()
-    #expect(story.ask(.initialize(stateEpoch: 2, startOffset: Offset(3), id: 8)) == .failure(ApiError(.fencedStateEpoch)))
+    for start in [Offset(3), .zero, .unknown] {
+      #expect(story.ask(.initialize(stateEpoch: 2, startOffset: start, id: 8)) == .failure(ApiError(.fencedStateEpoch)))
+    }
     _ = try story.ask(.delete(throughEpoch: 1)).get()
     #expect(try story.ask(.summary).get().startOffset == Offset(8))
     // Kafka resets offsets without a new epoch.
-    _ = try story.ask(.initialize(stateEpoch: 2, startOffset: Offset(3))).get()
-    #expect(try story.ask(.summary).get().startOffset == Offset(3))
+    for start in [Offset(3), .zero] {
+      _ = try story.ask(.initialize(stateEpoch: 2, startOffset: start)).get()
+      #expect(try story.ask(.summary).get().startOffset == start)
+    }
     _ = try story.ask(.delete(throughEpoch: 2)).get()
     _ = try story.ask(reset).get()
     #expect(try story.ask(.summary).get().startOffset == .unknown)

@@ -226,6 +226,9 @@ struct ShareGroups<Token: Sendable>: Sendable {
     // State that an earlier group of this name left behind has a higher epoch. The next attempt has to pass it.
     if errors.contains(where: { $0?.code == .fencedStateEpoch }), let epoch = self.groups[change.group]?.epoch, epoch < 1 << 29 {
       self.groups[change.group]?.write(.epoch(2 * epoch), &desk)
+      if case .request = pending.purpose, change.stateEpoch != nil, epoch > 0 {
+        return self.begin(change.partitions.map { ($0, $1) }, stateEpoch: 2 * epoch, of: change.group, pending.purpose, &desk)
+      }
     }
     switch pending.purpose {
     case .subscription: break

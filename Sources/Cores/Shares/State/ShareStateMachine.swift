@@ -133,11 +133,12 @@ public struct ShareStateMachine<Token: Sendable>: Sendable {
     case .initialize(let epoch, let start, let deliveries, let id, _):
       if id != 0, self.applied.contains(Applied(key: key, id: id)) { break }
       if let entry, epoch != -1, epoch < entry.state.stateEpoch { return .failure(ApiError(.fencedStateEpoch)) }
-      // A repeated request must not erase the progress since the first.
-      if entry?.state.stateEpoch == epoch, start == .unknown || start == .zero && entry?.state.startOffset != .unknown { break }
-      if id != 0, let stored = entry?.state, stored.stateEpoch == epoch, start > .zero {
+      if let stored = entry?.state, stored.stateEpoch == epoch {
+        // A repeated request must not erase the progress since the first. Kafka resets offsets without a new epoch.
+        if id == 0 ? start == .unknown : id == stored.resetID { break }
+        if id != 0, stored.startOffset == start, stored.batches.isEmpty, deliveries.isEmpty { break }
         // Nobody waits for a late copy. If the state is an earlier group's, the error makes the sender raise its epoch.
-        return stored.startOffset == start ? .success(ShareState()) : .failure(ApiError(.fencedStateEpoch))
+        if id != 0 { return .failure(ApiError(.fencedStateEpoch)) }
       }
       if self.applied.count >= Self.appliedCountMax { self.applied = [] }
       if id != 0 { self.applied.insert(Applied(key: key, id: id)) }

@@ -75,7 +75,9 @@ struct PartitionTransactions: Sendable {
   private func refusal(
     ofTransactionOf producer: ProducerID, _ epoch: ProducerEpoch, _ proof: TransactionProof, _ state: inout Partition.State
   ) throws(StorageError) -> ErrorCode? {
-    if case .verified(let verification) = proof, verification.adds, verification.leaderEpoch == state.replica.leader.epoch {
+    if case .verified(let verification) = proof, verification.adds, verification.leaderEpoch == state.replica.leader.epoch,
+      state.transactions.verifications.stands(verification.number, for: producer)
+    {
       state.transactions.added[producer] = epoch
     }
     let mayBeNext: Bool = proof == .unasked(adds: true) && state.transactions.added[producer] != epoch

@@ -2,10 +2,13 @@
 
 import shutil
 
+from kafka.record import MemoryRecords
+
 from changing_cluster import SMALL_SEGMENTS
 from single_requests import TOPIC
 
 RECORDS = ["kept:value", "deleted:value"]
+HAS_DELETE_HORIZON = 0x40
 CONFIGS = {"delete.retention.ms": 100, **SMALL_SEGMENTS}
 
 
@@ -51,4 +54,26 @@ def test_a_copy_of_the_same_length(brokers):
     cluster.expect_records(["kept:value", "deleted:"])
     restore()
     compact_key_away(cluster, 1)
+    cluster.expect_records(["kept:value"])
+
+
+def test_a_copy_with_a_tombstone_that_the_leader_had_compacted(brokers):
+    def has_horizon(number):
+        return any(batch.attributes & HAS_DELETE_HORIZON for batch in MemoryRecords(cluster.log_bytes(number)))
+
+    cluster = brokers(3)
+    cluster.create_topic([1, 2], {"cleanup.policy": "compact", **CONFIGS, "delete.retention.ms": 12_000}, records=RECORDS)
+    cluster.stop(2)
+    cluster.write(["deleted"])
+    cluster.wait_for(lambda: has_horizon(1) or cluster.close_segment(), "the leader compacts")
+    cluster.nodes[2].settings["log.cleaner.backoff.ms"] = 600_000
+    cluster.restart(2)
+    cluster.wait_for_isr(1, 2)
+    cluster.nodes[2].settings["log.cleaner.backoff.ms"] = 100
+    restore = copy_partition(cluster, 2)
+    cluster.wait_for(lambda: any("compacted" in line for line in cluster.nodes[2].log), "the follower compacts")
+    restore()
+    cluster.wait_for_isr(1, 2)
+    cluster.wait_for(lambda: cluster.close_segment() or not has_horizon(2), "the tombstone expires")
+    cluster.stop(1)
     cluster.expect_records(["kept:value"])

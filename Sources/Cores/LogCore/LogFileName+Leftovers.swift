@@ -27,7 +27,9 @@ extension LogFileName {
     if self.parse(name) != nil || self.replacement(marker: name) != nil || self.isMetadataSnapshot(name) { return true }
     let fixedNames = [self.leaderEpochCheckpoint, self.partitionMetadata, self.quorumState, self.touch + self.temporarySuffix]
     let markers: [String] = [self.emptyingMarker, self.downloadMarker, self.replacedMarker, self.movedMarker]
-    if (fixedNames + markers + [RemoteLogSummary.fileName, self.firstSegment, self.segmentList]).contains(name) { return true }
+    if (fixedNames + markers + [RemoteLogSummary.fileName, self.firstSegment, self.segmentList, self.compactedEnd]).contains(name) {
+      return true
+    }
     return [self.deletedSuffix, self.temporarySuffix, self.cleanedSuffix, SwapRecovery.suffix].contains { suffix in
       name.hasSuffix(suffix) && self.isBrokerFile(String(name.dropLast(suffix.count)))
     }

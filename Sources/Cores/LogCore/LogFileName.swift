@@ -26,6 +26,8 @@ public enum LogFileName {
   public static let firstSegment: String = "apus-first-segment"
   /// Names the segments and transaction indexes that are not empty.
   public static let segmentList: String = "apus-segments"
+  /// Holds the offset up to which the segments are compacted.
+  public static let compactedEnd: String = "apus-compacted"
   /// A download of the backup is replacing the log.
   public static let downloadMarker: String = "apus-downloading"
   /// In a stray or a deleted log: a later log has had its name, so the checkpoints of that name are not this one's.

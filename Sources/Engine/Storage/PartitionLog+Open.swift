@@ -128,7 +128,7 @@ extension PartitionLog {
       log.epochs.begin(first.epoch, at: first.startOffset)
     }
     if !wasClean { try AdoptedLog.checkpointClosedSegments(of: &log) }
-    if store.checkpoints.compactedEnd(of: topicPartition) > log.logEndOffset { log.recompactionStart = .zero }
+    log.checkCompactedEnd()
     // If what was synced is missing: were the point left beyond the end, it would vouch for what is appended there next. Asked of the
     // file and not of the table in memory, which an attempt before this one may have changed without coming to write it.
     try store.checkpoints.lower(

@@ -156,6 +156,9 @@ extension PartitionLog {
 
   private mutating func lowerCheckpoints(end: Offset, recoveryPoint: Offset) throws(StorageError) {
     self.lowestCut = min(self.lowestCut, end)
+    if recoveryPoint < self.store.checkpoints.compactedEnd(of: self.topicPartition) {
+      try CompactedEndFile(of: self.topicPartition, in: self.store).remove()
+    }
     let wasCommitted: Bool = self.store.checkpoints.lowerHighWatermark(of: self.topicPartition, to: end)
     try self.store.checkpoints.lower(self.topicPartition, recoveryPoint: recoveryPoint, logStartOffset: min(self.logStartOffset, end))
     if wasCommitted { try self.store.checkpoints.write() }

@@ -212,6 +212,21 @@ def test_no_unclean_election_runs_by_itself(brokers, change):
     cluster.expect_records(OLD + NEW)
 
 
+def copy_metadata(cluster):
+    """Returns a function that stops the controller and puts the copy back."""
+    data = cluster.voter.data
+    cluster.voter.pause()
+    copy = shutil.copytree(data, f"{data}.copy")
+    cluster.voter.resume()
+
+    def restore():
+        cluster.voter.stop()
+        shutil.rmtree(data)
+        os.rename(copy, data)
+
+    return restore
+
+
 def elect_uncleanly_and_forget(cluster, records, deletes_before=False, deletes_after=False):
     """Broker 2 takes over without the new records of broker 1, and gets these. The recovered metadata is from before that."""
     cluster.create_topic([1, 2])
@@ -220,19 +235,14 @@ def elect_uncleanly_and_forget(cluster, records, deletes_before=False, deletes_a
     if deletes_before:
         assert requests.delete_records(cluster.nodes[1], len(OLD + NEW)) is None
     cluster.stop(1)
-    data = cluster.voter.data
-    cluster.voter.pause()
-    copy = shutil.copytree(data, f"{data}.copy")
-    cluster.voter.resume()
+    restore = copy_metadata(cluster)
     cluster.restart(2)
     cluster.apus("cluster", "elect", "--unclean", "--all")
     cluster.write(records)
     if deletes_after:
         assert requests.delete_records(cluster.nodes[2], len(OLD + records)) is None
-    for node in (cluster.nodes[2], cluster.voter):
-        node.stop()
-    shutil.rmtree(data)
-    os.rename(copy, data)
+    cluster.nodes[2].stop()
+    restore()
     recover_quorum(cluster)
 
 
@@ -260,6 +270,62 @@ def test_a_forgotten_unclean_election_is_not_undone(brokers, change):
         cluster.apus("cluster", "unregister", 4)
     cluster.restart(1, 2)
     assert cluster.elected_leader() != 1
+
+
+def test_a_pending_deletion_does_not_outlast_a_forgotten_election(brokers):
+    cluster = brokers(4)
+    assert requests.set_own_config(cluster.nodes[1], 1, "flush.policy", "os") is None
+    cluster.create_topic([3, 1, 2])
+    cluster.stop(3)
+    cluster.write([f"lost-{number}:value" for number in range(100)])
+    assert requests.delete_records(cluster.nodes[1], 150) is None
+    cluster.stop(2)
+    cluster.kill(1)
+    cluster.restart(2)
+    cluster.delay_metadata(2)
+    cluster.restart(1)
+    assert cluster.wait_for_leader() == 1
+    cluster.kill(2)
+    cluster.relay.set_late([])
+    cluster.stop(1)
+    restore = copy_metadata(cluster)
+    cluster.restart(3)
+    cluster.apus("cluster", "elect", "--unclean", "--all")
+    later = [f"later-{number}:value" for number in range(60)]
+    cluster.write(later)
+    cluster.restart(1, 2)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.kill(1, 2, 3, 4)
+    restore()
+    recover_quorum(cluster)
+    cluster.restart(1, 2, 3, 4)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.expect_records(OLD + later)
+
+
+@pytest.mark.parametrize("is_forgotten", [False, True], ids=["log without an epoch", "forgotten election"])
+def test_an_operator_does_not_get_the_emptied_log_of_an_abandoned_history(brokers, is_forgotten):
+    cluster = brokers(4)
+    if is_forgotten:
+        elect_uncleanly_and_forget(cluster, ["after:value"], deletes_before=True)
+    else:
+        cluster.create_topic([1, 2, 3])
+        cluster.stop(3, 2)
+        cluster.write(NEW)
+        assert requests.delete_records(cluster.nodes[1], len(OLD + NEW)) is None
+        cluster.restart(2)
+        cluster.wait_for_isr(1, 2)
+        cluster.stop(2, 1)
+        cluster.restart(3)
+        cluster.apus("cluster", "elect", "--unclean", "--all")
+        cluster.write(["after:value"])
+        recover_quorum(cluster)
+    cluster.restart(1, 2, 3, 4)
+    assert cluster.elected_leader() is None
+    preview = cluster.apus("cluster", "elect", "--unclean", "--all", "--preview").stdout
+    assert "broker 1 has deleted all records below offset 105" in preview
+    cluster.apus("cluster", "elect", "--unclean", "--all")
+    cluster.expect_records([*OLD, "after:value"])
 
 
 def test_a_missing_log_is_not_created_again_without_the_elr(brokers):

@@ -130,7 +130,12 @@ package struct ElectionPreview {
       let rest =
         missing.isEmpty ? "" : "; records that only \(missing.count == 1 ? "broker" : "brokers") \(ClusterText.list(missing)) "
           + "\(missing.count == 1 ? "has" : "have") would be lost"
-      return "broker \(longest.node) has the longest log\(rest)"
+      // Only the controller learns the leader epoch of such a log.
+      let emptied: [String] = there.compactMap { each in
+        guard each.node != longest.node, let end = each.end, end.leaderEpoch ?? -1 < 0, end.offset > 0 else { return nil }
+        return "; broker \(each.node) has deleted all records below offset \(end.offset), and is elected if its log is the later one"
+      }
+      return "broker \(longest.node) has the longest log\(emptied.joined())\(rest)"
     }
   }
 

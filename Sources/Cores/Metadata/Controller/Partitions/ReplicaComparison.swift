@@ -116,9 +116,24 @@ struct ReplicaComparison {
     guard let best = Self.best(candidates) else { return nil }
     // Electing a shorter log would cut that copy.
     if self.ends.contains(where: { ($0.leaderEpoch, $0.endOffset) > (best.leaderEpoch, best.endOffset) }) { return nil }
-    // An emptied log has no epoch to be ranked by.
-    return (Self.best(candidates.filter { $0.leaderEpoch == .unknown && self.knowsCommit($0, missingFrom: best) }) ?? best).replica
+    // An emptied log has no last record to be ranked by.
+    let emptied: [LogEnd] = candidates.filter { $0.leaderEpoch == .unknown && self.outranks(emptied: $0, best) }
+    if self.partition.isRecovered { return (emptied.max { Self.position($0) < Self.position($1) } ?? best).replica }
+    return (Self.best(emptied) ?? best).replica
   }
+
+  /// After a recovery, only epochs show whether `log` was written after an unclean election that gave up the deletion.
+  private func outranks(emptied: LogEnd, _ log: LogEnd) -> Bool {
+    guard self.partition.isRecovered else { return self.knowsCommit(emptied, missingFrom: log) }
+    if Self.isEmptied(emptied), min(emptied.reachedEpoch, log.reachedEpoch) != .unknown {
+      return Self.position(emptied) > Self.position(log)
+    }
+    let lossEpoch: LeaderEpoch = self.partition.uncleanLeaderEpoch
+    let mayFollowLoss: Bool = log.leaderEpoch > self.partition.knownLeaderEpoch || (lossEpoch != .unknown && log.leaderEpoch >= lossEpoch)
+    return !mayFollowLoss && self.knowsCommit(emptied, missingFrom: log)
+  }
+
+  private static func position(_ log: LogEnd) -> (LeaderEpoch, Offset) { (log.reachedEpoch, log.endOffset) }
 
   /// Of equal logs, the first.
   private static func best(_ ends: [LogEnd]) -> LogEnd? {

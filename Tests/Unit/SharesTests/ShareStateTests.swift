@@ -39,7 +39,7 @@ struct ShareStateTests {
     for _ in 0..<2 { _ = try story.ask(reset).get() }
     _ = try story.ask(.write(ShareState(stateEpoch: 2, leaderEpoch: .unknown, startOffset: Offset(8)))).get()
     _ = try story.ask(reset).get()
-    for start in [Offset(3), .zero, .unknown] {
+    for start in [Offset(3), Offset(8), .zero, .unknown] {
       #expect(story.ask(.initialize(stateEpoch: 2, startOffset: start, id: 8)) == .failure(ApiError(.fencedStateEpoch)))
     }
     _ = try story.ask(.delete(throughEpoch: 1)).get()

@@ -136,7 +136,6 @@ public struct ShareStateMachine<Token: Sendable>: Sendable {
       if let stored = entry?.state, stored.stateEpoch == epoch {
         // A repeated request must not erase the progress since the first. Kafka resets offsets without a new epoch.
         if id == 0 ? start == .unknown : id == stored.resetID { break }
-        if id != 0, stored.startOffset == start, stored.batches.isEmpty, deliveries.isEmpty { break }
         // Nobody waits for a late copy. If the state is an earlier group's, the error makes the sender raise its epoch.
         if id != 0 { return .failure(ApiError(.fencedStateEpoch)) }
       }

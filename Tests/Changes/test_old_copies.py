@@ -2,6 +2,7 @@
 
 import shutil
 
+import pytest
 from kafka.record import MemoryRecords
 
 from changing_cluster import SMALL_SEGMENTS
@@ -12,7 +13,7 @@ HAS_DELETE_HORIZON = 0x40
 CONFIGS = {"delete.retention.ms": 100, **SMALL_SEGMENTS}
 
 
-def copy_partition(cluster, number):
+def copy_partition(cluster, number, keeps_newer_files=False):
     """Returns a function that puts the copy back."""
     directory = cluster.nodes[number].data / f"{TOPIC}-0"
     cluster.stop(number)
@@ -21,8 +22,9 @@ def copy_partition(cluster, number):
 
     def restore():
         cluster.stop(number)
-        shutil.rmtree(directory)
-        shutil.copytree(copy, directory)
+        if not keeps_newer_files:
+            shutil.rmtree(directory)
+        shutil.copytree(copy, directory, dirs_exist_ok=True)
         cluster.restart(number)
 
     return restore
@@ -57,7 +59,8 @@ def test_a_copy_of_the_same_length(brokers):
     cluster.expect_records(["kept:value"])
 
 
-def test_a_copy_with_a_tombstone_that_the_leader_had_compacted(brokers):
+@pytest.mark.parametrize("keeps_newer_files", [False, True], ids=["replaced", "copied over"])
+def test_a_copy_with_a_tombstone_that_the_leader_had_compacted(brokers, keeps_newer_files):
     def has_horizon(number):
         return any(batch.attributes & HAS_DELETE_HORIZON for batch in MemoryRecords(cluster.log_bytes(number)))
 
@@ -70,7 +73,7 @@ def test_a_copy_with_a_tombstone_that_the_leader_had_compacted(brokers):
     cluster.restart(2)
     cluster.wait_for_isr(1, 2)
     cluster.nodes[2].settings["log.cleaner.backoff.ms"] = 100
-    restore = copy_partition(cluster, 2)
+    restore = copy_partition(cluster, 2, keeps_newer_files)
     cluster.wait_for(lambda: any("compacted" in line for line in cluster.nodes[2].log), "the follower compacts")
     restore()
     cluster.wait_for_isr(1, 2)

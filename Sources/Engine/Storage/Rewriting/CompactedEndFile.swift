@@ -14,13 +14,22 @@ struct CompactedEndFile: Sendable {
     (self.path, self.disk) = (store.directory(of: partition) + "/" + LogFileName.compactedEnd, store.disk)
   }
 
-  /// Zero if it cannot be read.
-  func read() -> Offset {
+  /// Zero if it cannot be read, or if the segments have grown, because older ones were copied over them.
+  func read(beside segments: [Segment]) -> Offset {
     guard let text = try? SmallFile.readText(self.path, on: self.disk), text.last?.isNewline == true else { return .zero }
-    return Offset(max(0, Int64(text.dropLast()) ?? 0))
+    let numbers: [Int64] = text.dropLast().split(separator: " ").compactMap { Int64($0) }
+    guard numbers.count == 2, numbers[0] > 0, Self.byteCount(of: segments, below: Offset(numbers[0])) <= numbers[1] else { return .zero }
+    return Offset(numbers[0])
   }
 
-  func write(_ end: Offset) { try? SmallFile.replace(self.path, with: Array("\(end.rawValue)\n".utf8), on: self.disk, synced: false) }
+  func write(_ end: Offset, beside segments: [Segment]) {
+    let text: String = "\(end.rawValue) \(Self.byteCount(of: segments, below: end))\n"
+    try? SmallFile.replace(self.path, with: Array(text.utf8), on: self.disk, synced: false)
+  }
+
+  private static func byteCount(of segments: [Segment], below end: Offset) -> Int64 {
+    segments.prefix { $0.baseOffset < end }.reduce(0) { $0 + $1.byteCount }
+  }
 
   func remove() throws(StorageError) { _ = try onDisk { () throws(DiskError) in try SmallFile.remove(self.path, on: self.disk) } }
 }

@@ -119,7 +119,7 @@ extension PartitionLog {
     let known: Offset = self.recompactionStart == nil ? .zero : self.store.checkpoints.compactedEnd(of: self.topicPartition)
     self.recompactionStart = report.foundUncompacted ? .zero : report.endOffset < known ? report.endOffset : nil
     self.store.checkpoints.setCompactedEnd(max(known, report.endOffset), of: self.topicPartition)
-    CompactedEndFile(of: self.topicPartition, in: self.store).write(self.recompactionStart ?? report.endOffset)
+    CompactedEndFile(of: self.topicPartition, in: self.store).write(self.recompactionStart ?? report.endOffset, beside: self.segments.all)
   }
 
   /// When the log is opened: its segments may be older than the cleaner's checkpoint.
@@ -129,7 +129,7 @@ extension PartitionLog {
       self.recompactionStart = .zero
     } else if end > .zero, self.store.checkpoints.removedTombstonesEnd(of: self.topicPartition) != nil {
       // Kafka and earlier releases write neither that checkpoint nor the file.
-      let noted: Offset = CompactedEndFile(of: self.topicPartition, in: self.store).read()
+      let noted: Offset = CompactedEndFile(of: self.topicPartition, in: self.store).read(beside: self.segments.all)
       if noted < end { self.recompactionStart = noted }
     }
   }

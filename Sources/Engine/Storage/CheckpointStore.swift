@@ -44,6 +44,7 @@ final class CheckpointStore: Sendable {
   }
   /// False if the directory was new, or its checkpoint files were deleted.
   let hadFiles: Bool
+  private let hasLostRecoveryPoints: Bool
   private let disk: any DiskPort
   private let directory: String
   private let names: DirectoryNames
@@ -77,7 +78,9 @@ final class CheckpointStore: Sendable {
     tables.mayMissGaps = tables.recoveryPoints.isChanged || tables.compactedEnds.isChanged || tables.gapsEnds.isChanged
     let gapsFile = try onDisk { () throws(DiskError) in try disk.kind(of: directory + "/" + LogDirectoryFile.gapsEnds) }
     let pointsFile: String = directory + "/" + LogDirectoryFile.recoveryPoints
-    self.hadFiles = try onDisk { () throws(DiskError) in gapsFile == nil ? try disk.kind(of: pointsFile) : gapsFile } != nil
+    let hasPoints: Bool = try onDisk { () throws(DiskError) in try disk.kind(of: pointsFile) } != nil
+    self.hadFiles = gapsFile != nil || hasPoints
+    self.hasLostRecoveryPoints = tables.recoveryPoints.isChanged || !hasPoints
     if gapsFile == nil || tables.gapsEnds.isChanged {
       // Another broker has written these logs, Apache Kafka perhaps, or the file is damaged: they may have gaps as far as they go.
       tables.gapsEnds = Table(offsets: tables.recoveryPoints.offsets, isChanged: true)
@@ -108,6 +111,17 @@ final class CheckpointStore: Sendable {
       return Table(offsets: [:], isChanged: true)
     }
     return Table(offsets: offsets)
+  }
+
+  var partitionsWithRecords: [TopicPartition] {
+    self.tables.withLock { tables in
+      [tables.recoveryPoints, tables.highWatermarks].flatMap { Array($0.offsets.filter { $0.value > .zero }.keys) }
+    }.ordered()
+  }
+
+  /// Stands in for the recovery point if that file was lost. Under `flush.policy=os`, it can be too high.
+  func presumedSyncedEnd(of partition: TopicPartition) -> Offset {
+    self.hasLostRecoveryPoints ? self.highWatermark(of: partition) ?? .zero : .zero
   }
 
   func lists(_ partition: TopicPartition) -> Bool { self.entries(of: partition).contains { $0 != nil } }

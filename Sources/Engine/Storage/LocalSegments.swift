@@ -145,9 +145,11 @@ struct LocalSegments: Sendable {
     _ index: Int, from point: Offset, gapsEnd: Offset, scanner: inout SegmentScanner, epochs: inout LeaderEpochCache,
     report: inout RecoveryReport
   ) throws(StorageError) -> RecoveryScan {
-    let syncedEnd = index < self.activeIndex ? min(report.recoveryPoint, self.all[index + 1].baseOffset) : report.recoveryPoint
+    let presumedEnd: Offset = max(report.recoveryPoint, self.store.checkpoints.presumedSyncedEnd(of: self.topicPartition))
+    let syncedEnd = index < self.activeIndex ? min(presumedEnd, self.all[index + 1].baseOffset) : report.recoveryPoint
     let scan = try scanner.scan(
-      &self.all[index], recoveryPoint: point, syncedEnd: syncedEnd, gapsEnd: gapsEnd, epochs: &epochs,
+      &self.all[index], recoveryPoint: point, syncedEnd: syncedEnd, presumedEnd: index < self.activeIndex ? syncedEnd : presumedEnd,
+      gapsEnd: gapsEnd, epochs: &epochs,
       interval: self.config.indexIntervalBytes, report: &report)
     self.endOffset = scan.nextOffset
     guard let defect = scan.defect else { return scan }

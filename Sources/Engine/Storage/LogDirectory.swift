@@ -312,6 +312,16 @@ public final class LogDirectory: Sendable {
     self.unlock()
   }
 
+  /// For a command, which cannot tell whether a log that is absent after a crash will come back. It then has to be recovered. Blocks.
+  public func closeAfterCommand() throws(StorageError) {
+    let opened: Set<TopicPartition> = self.opened.withLock { $0 }
+    if self.wasClosedCleanly || self.replay.isComplete && self.checkpoints.partitionsWithRecords.allSatisfy(opened.contains) {
+      return try self.closeCleanly(brokerEpoch: self.cleanShutdownBrokerEpoch ?? .unknown)
+    }
+    try self.checkpoints.write()
+    self.closeUncleanly()
+  }
+
   /// Writes a closed log's file under its temporary name. `closeCleanly` renames it once everything else is durable. After any other end,
   /// the next start removes it and recovers the log, as after a crash.
   func stageForShutdown(_ path: String, with bytes: [UInt8]) throws(StorageError) {

@@ -29,7 +29,7 @@ extension PartitionLog {
     forcesRecovery: Bool = false, mustBeComplete: Bool = false, mustHaveStart: Bool = false, report: inout RecoveryReport
   ) throws(StorageError) -> PartitionLog {
     let placement = try store.locate(topicPartition)
-    // Replaying into a log without segments would discard the entries.
+    // Replaying would discard the entries of the missing segments.
     if mustBeComplete, store.replay.isPending(topicPartition), try store.replay.hasLostSegments(topicPartition, in: store) {
       let reached = store.checkpoints.highWatermark(of: topicPartition) ?? .zero
       throw .incomplete(path: store.directory(of: topicPartition), logEndOffset: .zero, syncedOffset: reached)

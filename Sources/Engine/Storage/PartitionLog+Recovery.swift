@@ -115,9 +115,10 @@ struct SegmentScanner {
   /// Checks a segment from the last indexed batch below the recovery point on and makes its indexes anew from there.
   ///
   /// - Parameter syncedEnd: what is not whole below this offset was damaged after it had been synced. It is passed over.
+  /// - Parameter presumedEnd: at least `syncedEnd`. Up to here, damage is passed over if an intact batch follows it.
   mutating func scan(
-    _ segment: inout Segment, recoveryPoint: Offset, syncedEnd: Offset, gapsEnd: Offset, epochs: inout LeaderEpochCache,
-    interval: Int, report: inout RecoveryReport
+    _ segment: inout Segment, recoveryPoint: Offset, syncedEnd: Offset, presumedEnd: Offset, gapsEnd: Offset,
+    epochs: inout LeaderEpochCache, interval: Int, report: inout RecoveryReport
   ) throws(StorageError) -> RecoveryScan {
     var scan = try Self.start(in: &segment, recoveryPoint: recoveryPoint, gapsEnd: gapsEnd, interval: interval, report: &report)
     segment.trustedFrom = min(segment.trustedFrom, scan.validEnd)
@@ -132,12 +133,13 @@ struct SegmentScanner {
         if let format = try onDisk({ () throws(DiskError) in try SegmentOutline.oldFormat(of: file, at: scan.validEnd) }) {
           throw .invalidFile(path: segment.log.path, reason: "message format \(format) at byte \(scan.validEnd) is not supported")
         }
-        guard scan.nextOffset < syncedEnd else { break }
+        guard scan.nextOffset < presumedEnd else { break }
         let (position, offset) = (scan.validEnd, scan.nextOffset)
         let possible = offset...max(offset, segment.baseOffset + Int64(Int32.max))
         // What comes next begins there at the latest, unless more is damaged.
         let next = try self.batch(
-          behind: position, within: possible, expectedBy: max(syncedEnd, gapsEnd), of: file, end: segment.byteCount)
+          behind: position, within: possible, expectedBy: max(presumedEnd, gapsEnd), of: file, end: segment.byteCount)
+        if next == nil, offset >= syncedEnd { break }
         scan.resume(at: next?.position ?? segment.byteCount, nextOffset: next?.header.baseOffset ?? syncedEnd)
         segment.trustedFrom = scan.validEnd
         try segment.markTimeIndex()

@@ -87,7 +87,7 @@ public struct DirectoryExport {
     var locks: [any Sendable] = []
     defer { withExtendedLifetime(locks) {} }
     for store in stores {
-      try store.closeCleanly(brokerEpoch: store.cleanShutdownBrokerEpoch ?? .unknown)
+      try store.closeAfterCommand()
       locks.append(try self.disk.lock(store.path + "/" + LogDirectoryFile.lock))
       try SegmentReplacement.remove(store.path + "/" + LogDirectoryFile.synced, self.disk)
       try self.markers.markForeign(store.path)

@@ -45,10 +45,18 @@ public struct StrayRestoration {
   }
 
   /// Completes what a crash left unfinished in the stray and in the current log. Call it before they are examined.
-  public func prepare(stray: String, for target: Target) throws(StorageError) {
+  ///
+  /// - Parameter replaces: gives up the records that wait in the write-ahead log for missing segments.
+  public func prepare(stray: String, for target: Target, replaces: Bool = false) throws(StorageError) {
     var paths = [stray]
     for store in self.stores {
       _ = try store.locate(target.partition)
+      if !replaces, store.replay.isPending(target.partition), try store.replay.hasLostSegments(target.partition, in: store) {
+        throw .offline(
+          path: store.directory(of: target.partition),
+          reason: "its last records are only in the write-ahead log. Move its files back there and start the node, or give those "
+            + "records up with --stray and --replace")
+      }
       try store.replay.finish(target.partition, topicID: target.topicID, in: store)
     }
     paths += try self.homes(of: target.partition).map { $0.directory(of: target.partition) }

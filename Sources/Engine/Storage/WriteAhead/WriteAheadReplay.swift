@@ -99,14 +99,29 @@ final class WriteAheadReplay: Sendable {
     }
   }
 
-  /// Whether the partition has had records and has no segment now. A deletion removes its checkpoints too, so the files were moved away.
+  /// Whether segments were moved away that the entries may need: all of them, or one that no retention or compaction has removed. A
+  /// deletion of the partition removes its checkpoints too.
   func hasLostSegments(_ partition: TopicPartition, in store: LogDirectory) throws(StorageError) -> Bool {
-    guard store.checkpoints.highWatermark(of: partition) ?? .zero > .zero else { return false }
-    return try onDisk { () throws(DiskError) in
-      guard try self.disk.kind(of: store.directory(of: partition)) != nil else { return true }
-      return try !self.disk.list(store.directory(of: partition)).contains { LogFileName.parse($0.name)?.kind == .log }
+    let files: [(base: Offset, isSealed: Bool)] = try onDisk { () throws(DiskError) in
+      guard try self.disk.kind(of: store.directory(of: partition)) != nil else { return [] }
+      return try self.disk.list(store.directory(of: partition)).compactMap { entry in
+        LogFileName.parse(entry.name).flatMap { base, kind in kind == .log || kind == .sealedLog ? (base, kind == .sealedLog) : nil }
+      }
+    }
+    if files.allSatisfy(\.isSealed), store.checkpoints.highWatermark(of: partition) ?? .zero > .zero { return true }
+    let bases: Set<Offset> = Set(files.map(\.base))
+    guard let first = files.map(\.base).min(), let last = files.map(\.base).max() else { return false }
+    let topicID: KafkaUUID? = try store.topicID(of: partition)
+    let (recoveryPoint, gapsEnd): (Offset, Offset) = (
+      store.checkpoints.recoveryPoint(of: partition), store.checkpoints.gapsEnd(of: partition)
+    )
+    return self.pending.withLock { $0[partition] ?? [] }.contains { entry in
+      entry.topicID == topicID && entry.segmentBaseOffset > first && !bases.contains(entry.segmentBaseOffset)
+        && entry.endOffset > (entry.segmentBaseOffset > last ? recoveryPoint : gapsEnd)
     }
   }
+
+  var isComplete: Bool { self.pending.withLock { $0.isEmpty } }
 
   func isPending(_ partition: TopicPartition) -> Bool { self.pending.withLock { $0[partition] != nil } }
 

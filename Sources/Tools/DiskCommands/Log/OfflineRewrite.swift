@@ -149,7 +149,7 @@ struct OfflineOptions: ParsableArguments {
     let result = Result { try body(&log, committedEnd, now) }
     if case .failure(let error) = result, error is StorageError { throw error }
     try log.closeCleanly()
-    try store.closeCleanly(brokerEpoch: store.cleanShutdownBrokerEpoch ?? .unknown)
+    try store.closeAfterCommand()
     return try result.get()
   }
 

@@ -55,7 +55,7 @@ struct StorageRestore: AsyncParsableCommand {
       let restorer = try StrayRestorer(node, stores: stores, replaces: self.replace)
       return try restorer.run(self.select(in: node))
     }
-    let closings = stores.map { store in Result { try store.closeCleanly(brokerEpoch: store.cleanShutdownBrokerEpoch ?? .unknown) } }
+    let closings = stores.map { store in Result { try store.closeAfterCommand() } }
     let remaining = try result.get()
     for closing in closings { try closing.get() }
     return remaining

@@ -32,7 +32,9 @@ struct StrayRestorer {
 
   private func examine(_ stray: Stray) -> StrayReport {
     if let target = stray.target, self.node.isOnlyReplica(of: target) {
-      do { try self.restoration.prepare(stray: stray.path, for: target) } catch { return StrayReport(stray: stray, failure: "\(error)") }
+      do { try self.restoration.prepare(stray: stray.path, for: target, replaces: self.replaces) } catch {
+        return StrayReport(stray: stray, failure: "\(error)")
+      }
     }
     return self.node.examine(stray)
   }

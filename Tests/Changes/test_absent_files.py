@@ -1,0 +1,113 @@
+"""After a crash, files are away for a while. Neither the broker nor a command gives up records that come back with them."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+import single_requests as requests
+from changing_cluster import NEW, OLD, SMALL_SEGMENTS
+from Harness.apus_process import apus
+from test_moved_directories import LOG, home_and_other, move_by_hand, with_two_disks
+
+WRITE_AHEAD = {"log.wal.bytes": 8 << 20}
+
+
+def write_and_crash(cluster):
+    """The log is alone on the second disk. Returns its directory."""
+    cluster.create_topic([1], SMALL_SEGMENTS)
+    cluster.close_segment()
+    cluster.write(["first:value"])
+    cluster.stop(1)
+    if home_and_other(cluster)[0] != cluster.disks[1]:
+        move_by_hand(cluster)
+        cluster.restart(1)
+        cluster.wait_for_leader()
+        cluster.stop(1)
+    cluster.restart(1)
+    for record in NEW:
+        cluster.write([record])
+    cluster.kill(1)
+    return cluster.disks[1] / LOG
+
+
+def cut_to_synced_size(cluster, segment):
+    syncs = [line.partition(" ") for line in Path(cluster.nodes[1].environment["SYNC_TRACE"]).read_text().splitlines()]
+    size = max(int(size) for size, _, path in syncs if path == str(segment.resolve()))
+    assert size < segment.stat().st_size, "the last records must be only in the write-ahead log"
+    os.truncate(segment, size)
+
+
+def start_without(cluster, path, away):
+    away.mkdir()
+    path.rename(away / path.name)
+    cluster.restart(1)
+    cluster.wait_for_heartbeats(1)
+    cluster.stop(1)
+    return away / path.name
+
+
+def expect_everything(cluster):
+    cluster.restart(1)
+    cluster.wait_for_leader()
+    cluster.expect_records([*OLD, "first:value", *NEW])
+
+
+@pytest.mark.parametrize("settings", [WRITE_AHEAD, {"log.wal.bytes": 0}], ids=["write-ahead log", "no write-ahead log"])
+def test_a_command_runs_while_the_log_is_away(brokers, tmp_path, settings):
+    cluster = with_two_disks(brokers, settings)
+    log = write_and_crash(cluster)
+    if settings == WRITE_AHEAD:
+        cut_to_synced_size(cluster, max(log.glob("*.log")))
+    away = start_without(cluster, log, tmp_path / "away")
+    apus("storage", "restore", *cluster.disks)
+    away.rename(log)
+    expect_everything(cluster)
+
+
+def test_a_command_runs_after_the_log_was_moved_to_another_disk(brokers):
+    cluster = with_two_disks(brokers, WRITE_AHEAD)
+    cut_to_synced_size(cluster, max(write_and_crash(cluster).glob("*.log")))
+    move_by_hand(cluster)
+    apus("storage", "restore", *cluster.disks)
+    expect_everything(cluster)
+
+
+def test_a_log_is_not_restored_without_its_waiting_records(brokers, tmp_path):
+    cluster = with_two_disks(brokers, WRITE_AHEAD)
+    log = write_and_crash(cluster)
+    cut_to_synced_size(cluster, max(log.glob("*.log")))
+    away = start_without(cluster, log, tmp_path / "away")
+    result = apus("storage", "restore", *cluster.disks, "--stray", away, check=False)
+    assert result.returncode == 1
+    assert "only in the write-ahead log" in result.stdout
+    away.rename(log)
+    expect_everything(cluster)
+
+
+def test_the_last_segment_is_away(brokers, tmp_path):
+    cluster = with_two_disks(brokers, WRITE_AHEAD)
+    last = max(write_and_crash(cluster).glob("*.log"))
+    cut_to_synced_size(cluster, last)
+    start_without(cluster, last, tmp_path / "away").rename(last)
+    expect_everything(cluster)
+
+
+@pytest.mark.parametrize("segment_bytes", [4_096, 1 << 20], ids=["closed segment", "last segment"])
+def test_damage_does_not_cut_a_log_whose_recovery_point_is_lost(brokers, segment_bytes):
+    cluster = brokers(2, {"replica.high.watermark.checkpoint.interval.ms": 100})
+    cluster.create_topic([1], {"segment.bytes": segment_bytes}, records=["damaged:value"])
+    cluster.close_segment()
+    cluster.write(NEW)
+    data = cluster.nodes[1].data
+    cluster.wait_for(lambda: f"orders 0 {len(NEW) + 2}" in (data / "replication-offset-checkpoint").read_text(), "the checkpoint")
+    cluster.kill(1)
+    (data / "recovery-point-offset-checkpoint").write_text("torn")
+    for file in data.glob("*.wal"):
+        file.unlink()
+    first = cluster.segments(1)[0]
+    first.write_bytes(first.read_bytes().replace(b"damaged", b"DAMAGED"))
+    cluster.restart(1)
+    cluster.wait_for_leader()
+    assert requests.delete_records(cluster.nodes[1], 1) is None
+    cluster.expect_records(NEW)

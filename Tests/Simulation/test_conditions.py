@@ -178,6 +178,8 @@ REGRESSIONS = [
     (9358742, "--nodes 3 --seconds 45 --roles separate --faults all --load mixed --conditions changes,floating-addresses"),
     # A segment rotted in the copy of a move between log directories, and the checker had not noted what it held.
     (9359375, "--nodes 3 --seconds 75 --faults all --load varied --conditions log-dirs,retention,share-groups"),
+    # The checker slowed the disk of a broker that had only idle partitions, and expected its demotion.
+    (9369150, "--nodes 3 --seconds 45 --roles separate --faults all --load varied --conditions changes,leader-policy,racks,tiered-storage"),
     # The voters of a new quorum took 1.9 s for a sync, and refused the repeated request for a vote that they had granted.
     (9359367, "--nodes 5 --seconds 26 --faults all --load varied --conditions slow-sync"),
 ]

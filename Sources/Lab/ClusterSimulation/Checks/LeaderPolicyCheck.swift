@@ -37,7 +37,8 @@ struct LeaderPolicyCheck {
     let (cluster, simulation) = (self.cluster, self.simulation)
     guard cluster.plan.runsLeaderPolicy, cluster.brokers.count >= 3, !cluster.board.hasViolations,
       self.settle(within: cluster.plan.healing),
-      let victim = self.partitions.first.flatMap({ cluster.node($0.leader) })
+      // Clients write to this topic. An idle disk shows no latency.
+      let victim = cluster.metadataCheck.newest?.topic(cluster.plan.topics[0].name)?.partitions.first.flatMap({ cluster.node($0.leader) })
     else { return }
     var fault = Fault.allCases[Int(cluster.seed % 3)]
     // With `flush.policy=os`, no write waits for the disk.

@@ -303,6 +303,62 @@ def test_a_pending_deletion_does_not_outlast_a_forgotten_election(brokers):
     cluster.expect_records(OLD + later)
 
 
+def hand_deletion_to_late_broker(cluster):
+    """Broker 3 has missed it, is elected for its longer log, and is killed before it reads that."""
+    cluster.delay_metadata(3)
+    cluster.restart(1, 2)
+    assert cluster.wait_for_leader() == 3
+    cluster.kill(3)
+    cluster.relay.set_late([])
+
+
+@pytest.mark.parametrize("staying", [[3], [3, 4]], ids=["one replica", "two replicas"])
+def test_a_pending_deletion_outlasts_a_recovery_and_the_replicas_that_knew_of_it(brokers, staying):
+    cluster = brokers(5)
+    cluster.create_topic([1, 2, *staying], WITHOUT_SYNCS)
+    cluster.wait_for_syncs(1, 2, *staying)
+    cluster.write(NEW)
+    cluster.stop(*staying)
+    cluster.reassign(*staying)
+    assert requests.delete_records(cluster.nodes[1], 50) is None
+    cluster.lose_power(2)
+    cluster.lose_power(1)
+    cluster.restart(3)
+    hand_deletion_to_late_broker(cluster)
+    recover_quorum(cluster)
+    cluster.restart(1, 2, 3, 4, 5)
+    cluster.wait_for_leader()
+    cluster.expect_records((OLD + NEW)[50:])
+
+
+def test_an_unclean_election_before_a_deletion_does_not_revoke_it(brokers):
+    cluster = brokers(4)
+    cluster.create_topic([1, 2, 3], {"flush.policy": "os", "flush.messages": len(OLD)})
+    cluster.wait_for_syncs(1, 2, 3)
+    cluster.stop(1, 2, 3)
+    cluster.restart(1)
+    cluster.delay_metadata(1)
+    cluster.apus("cluster", "elect", "--unclean", "--all")
+    assert cluster.wait_for_leader() == 1
+    restore = copy_metadata(cluster)
+    cluster.deliver_metadata()
+    cluster.restart(2, 3)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.write(NEW)
+    cluster.stop(3)
+    assert requests.delete_records(cluster.nodes[1], 50) is None
+    cluster.lose_power(2)
+    cluster.lose_power(1)
+    cluster.kill(4)
+    restore()
+    recover_quorum(cluster)
+    cluster.restart(3, 4)
+    hand_deletion_to_late_broker(cluster)
+    cluster.restart(3)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.expect_records((OLD + NEW)[50:])
+
+
 @pytest.mark.parametrize("is_forgotten", [False, True], ids=["log without an epoch", "forgotten election"])
 def test_an_operator_does_not_get_the_emptied_log_of_an_abandoned_history(brokers, is_forgotten):
     cluster = brokers(4)

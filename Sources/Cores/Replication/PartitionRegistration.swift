@@ -22,6 +22,8 @@ public struct PartitionRegistration: Hashable, Sendable {
   public var uncleanChoiceEpoch: LeaderEpoch = .unknown
   /// A new leader hides its records below this offset, because others have deleted them.
   public var electedLogStart: Offset = .zero
+  /// The records of this leader epoch and later ones were written after that deletion.
+  public var electedLogStartEpoch: LeaderEpoch = .unknown
 
   public init(
     leader: NodeID, leaderEpoch: LeaderEpoch, partitionEpoch: PartitionEpoch, assignedReplicas: [NodeID], inSyncReplicas: [NodeID],

@@ -35,7 +35,7 @@ extension PartitionRecord {
       suspectReplicas: image.suspectReplicas.isEmpty ? nil : numbers(image.suspectReplicas),
       electedLogStart: image.electedLogStart.rawValue, uncleanChoiceEpoch: image.uncleanChoiceEpoch.rawValue,
       isUncleanChoice: image.isUncleanChoice, joinedTargets: image.joinedTargets.isEmpty ? nil : numbers(image.joinedTargets),
-      epochBeforeRecovery: image.epochBeforeRecovery.rawValue)
+      epochBeforeRecovery: image.epochBeforeRecovery.rawValue, electedLogStartEpoch: image.electedLogStartEpoch.rawValue)
   }
 }
 
@@ -60,7 +60,7 @@ extension PartitionImage {
     self.suspectReplicas = nodes(record.suspectReplicas ?? [])
     self.epochBeforeRecovery = LeaderEpoch(record.epochBeforeRecovery)
     self.joinedTargets = nodes(record.joinedTargets ?? [])
-    self.electedLogStart = Offset(record.electedLogStart)
+    (self.electedLogStart, self.electedLogStartEpoch) = (Offset(record.electedLogStart), LeaderEpoch(record.electedLogStartEpoch))
     self.repairReason = record.repairReason == 0 ? nil : changeReason(record.repairReason)
     self.targetReplicationFactor = record.targetReplicationFactor
   }

@@ -44,8 +44,6 @@ public enum RecoveredMetadata {
     if !isSole { partition.epochBeforeRecovery = old.knownLeaderEpoch }
     partition.leaderEpoch = LeaderEpoch(old.leaderEpoch.rawValue + gap)
     partition.partitionEpoch = PartitionEpoch(old.partitionEpoch.rawValue + gap)
-    // It may be of a history that a forgotten election abandoned. The logs show what was deleted.
-    partition.electedLogStart = .zero
     partition.inSyncReplicas = isSole && !keepsEligible ? old.assignedReplicas : []
     partition.eligibleLeaderReplicas = keepsEligible ? old.assignedReplicas : []
     partition.lastKnownEligibleLeaderReplicas = partition.eligibleLeaderReplicas

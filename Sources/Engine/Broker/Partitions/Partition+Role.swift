@@ -50,7 +50,9 @@ extension Partition {
       let highWatermark = state.highWatermark
       self.handle(.stopped(.notLeaderOrFollower), &state, &effects)
       // What was written since that election stays: the log may have begun anew, after its disk was given up.
-      let written: Offset? = state.log.leaderEpochs.entries.first { $0.epoch >= registration.uncleanLeaderEpoch }?.startOffset
+      let since: LeaderEpoch =
+        registration.electedLogStartEpoch == .unknown ? registration.uncleanLeaderEpoch : registration.electedLogStartEpoch
+      let written: Offset? = state.log.leaderEpochs.entries.first { $0.epoch >= since }?.startOffset
       let start: Offset = min(registration.electedLogStart, written ?? state.log.logEndOffset)
       // This fails only for a log that is offline, which serves nothing.
       if start > state.log.logStartOffset { try? LogStartRecorder(self).advance(to: start, &state) }

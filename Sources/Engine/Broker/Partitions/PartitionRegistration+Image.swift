@@ -10,7 +10,7 @@ extension PartitionRegistration {
     self.eligibleLeaderReplicas = image.eligibleLeaderReplicas
     self.isRecovering = image.leaderRecoveryState == .recovering
     (self.isUncleanChoice, self.uncleanChoiceEpoch) = (image.isUncleanChoice, image.uncleanChoiceEpoch)
-    self.electedLogStart = image.electedLogStart
+    (self.electedLogStart, self.electedLogStartEpoch) = (image.electedLogStart, image.electedLogStartEpoch)
   }
 }
 

@@ -48,7 +48,9 @@ struct ReplicaComparison {
       knownEpoch: self.partition.knownLeaderEpoch)
     let ranked: [LogEnd] = mutates(self.state.mutant, .recoveryRanksByEpoch) ? Self.best(ends).map { [$0] } ?? [] : logs.candidates
     guard let best = ranked.first(where: { log in !self.ends.contains { self.knowsCommit($0, missingFrom: log) } }) else { return nil }
-    let start: Offset = logs.logStart(for: best)
+    // If records were written after the metadata's last epoch, a forgotten election may have abandoned the pending deletion.
+    let isPending: Bool = best.reachedEpoch <= logs.knownEpoch
+    let start: Offset = max(logs.logStart(for: best), isPending ? min(self.pendingStart, best.endOffset) : .zero)
     let stale: [NodeID] = logs.replicas(behind: best)
     return (best.replica, start > best.startOffset ? start : nil, stale, !stale.isEmpty && best.reachedEpoch > logs.knownEpoch)
   }
@@ -101,12 +103,14 @@ struct ReplicaComparison {
       return .zero
     }
     // That member's start may be of an abandoned history.
-    if self.partition.isUncleanChoice { return .zero }
+    if self.partition.isUncleanChoice { return min(self.pendingStart, own.endOffset) }
     // A resync reuses offsets, and a member may not have applied it yet.
     let members: [LogEnd] = self.ends.filter { self.partition.formerMembers.contains($0.replica) && $0.leaderEpoch >= self.resyncEpoch }
-    let pending: Offset = self.partition.uncleanLeaderEpoch > self.resyncEpoch ? self.partition.electedLogStart : .zero
-    return min(members.map(\.startOffset).reduce(pending, max), own.endOffset)
+    return min(members.map(\.startOffset).reduce(self.pendingStart, max), own.endOffset)
   }
+
+  /// What the last election handed to its leader. The replicas that knew of the deletion may have been removed since.
+  private var pendingStart: Offset { self.partition.uncleanLeaderEpoch > self.resyncEpoch ? self.partition.electedLogStart : .zero }
 
   /// The choice of an unclean election. Only an operator can choose a copy that a reassignment has not finished.
   var longest: NodeID? {

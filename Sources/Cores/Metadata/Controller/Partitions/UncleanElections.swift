@@ -259,7 +259,7 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
       let cause: String = end?.isSyncing == true ? "is still syncing it" : "its metadata is late"
       throw ApiError(.eligibleLeadersNotAvailable, "Broker \(leader) has the best log, but \(cause). Try again in a moment.")
     }
-    if plan.election == .mostComplete(leader) {
+    if plan.election == .mostComplete(leader) || recovered?.leader == leader {
       change.electedLogStart = recovered.map { $0.laterStart ?? .zero } ?? comparison.logStart(for: leader)
     }
     return Decision([.partitionChange(self.partition, change)], leader)

@@ -93,6 +93,20 @@ def test_the_last_segment_is_away(brokers, tmp_path):
     expect_everything(cluster)
 
 
+@pytest.mark.parametrize("is_directory", [True, False], ids=["directory", "segment"])
+def test_a_log_is_away_before_its_first_checkpoint(brokers, tmp_path, is_directory):
+    cluster = brokers(2, WRITE_AHEAD | {"replica.high.watermark.checkpoint.interval.ms": 600_000})
+    cluster.create_topic([1], records=[])
+    for record in NEW:
+        cluster.write([record])
+    cluster.lose_power(1)
+    path = cluster.nodes[1].data / LOG if is_directory else cluster.segments(1)[0]
+    start_without(cluster, path, tmp_path / "away").rename(path)
+    cluster.restart(1)
+    cluster.wait_for_leader()
+    cluster.expect_records(NEW)
+
+
 @pytest.mark.parametrize("segment_bytes", [4_096, 1 << 20], ids=["closed segment", "last segment"])
 def test_damage_does_not_cut_a_log_whose_recovery_point_is_lost(brokers, segment_bytes):
     cluster = brokers(2, {"replica.high.watermark.checkpoint.interval.ms": 100})

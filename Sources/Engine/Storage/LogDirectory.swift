@@ -249,6 +249,9 @@ public final class LogDirectory: Sendable {
     try onDisk { () throws(DiskError) in try self.writeAhead.revoke(partition, topicID: topicID) }
   }
 
+  /// Whether records wait in the write-ahead log for this log's files.
+  public func hasWaitingRecords(of partition: TopicPartition, topicID: KafkaUUID) -> Bool { self.replay.isPending(partition, of: topicID) }
+
   /// Drops the waiting write-ahead entries of the partitions that the node no longer has. Blocks.
   public func discardWriteAhead(keeping isWanted: (TopicPartition) -> Bool) throws(StorageError) {
     try self.replay.discardDeleted(in: self, isWanted: isWanted)

@@ -171,10 +171,12 @@ final class MissingReplicas: Sendable {
     return "its log directory \(path) \(isOldCopy ? "is an old copy" : "was found empty or replaced")"
   }
 
-  /// The directory whose checkpoints show records of the partition.
+  /// The directory whose checkpoints or write-ahead log show records of the partition.
   private func formerHome(of name: TopicPartition, _ topicID: KafkaUUID) -> ServedDirectory? {
     self.directories.forPartitions.first { directory in
-      directory.store.checkpointedHighWatermark(of: name) ?? .zero > .zero && directory.leftovers.predecessors(of: name, topicID).isEmpty
+      if directory.store.hasWaitingRecords(of: name, topicID: topicID) { return true }
+      return directory.store.checkpointedHighWatermark(of: name) ?? .zero > .zero
+        && directory.leftovers.predecessors(of: name, topicID).isEmpty
     }
   }
 }

@@ -110,8 +110,8 @@ final class WriteAheadReplay: Sendable {
     }
     if files.allSatisfy(\.isSealed), store.checkpoints.highWatermark(of: partition) ?? .zero > .zero { return true }
     let bases: Set<Offset> = Set(files.map(\.base))
-    guard let first = files.map(\.base).min(), let last = files.map(\.base).max() else { return false }
     let topicID: KafkaUUID? = try store.topicID(of: partition)
+    guard let first = bases.min(), let last = bases.max() else { return topicID.map { self.isPending(partition, of: $0) } ?? false }
     let (recoveryPoint, gapsEnd): (Offset, Offset) = (
       store.checkpoints.recoveryPoint(of: partition), store.checkpoints.gapsEnd(of: partition)
     )
@@ -124,6 +124,10 @@ final class WriteAheadReplay: Sendable {
   var isComplete: Bool { self.pending.withLock { $0.isEmpty } }
 
   func isPending(_ partition: TopicPartition) -> Bool { self.pending.withLock { $0[partition] != nil } }
+
+  func isPending(_ partition: TopicPartition, of topicID: KafkaUUID) -> Bool {
+    self.pending.withLock { $0[partition]?.contains { $0.topicID == topicID } ?? false }
+  }
 
   /// Replays the entries of a partition whose directory an operator has moved to another log directory.
   func handOver(_ partition: TopicPartition, topicID: KafkaUUID?, from store: LogDirectory, to target: LogDirectory) throws(StorageError) {

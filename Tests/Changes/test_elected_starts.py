@@ -6,6 +6,7 @@ import pytest
 
 import single_requests as requests
 from changing_cluster import NEW, OLD, WITHOUT_SYNCS, happens_within
+from test_recovered_quorums import copy_metadata, recover_quorum
 
 ALTER_PARTITION = 56
 
@@ -63,8 +64,9 @@ def test_a_missing_log_that_is_put_back(brokers, tmp_path):
     cluster.expect_records((OLD + NEW)[50:])
 
 
-def test_a_new_log_keeps_its_records(brokers, request):
-    cluster, fresh = delete_without_broker_3(brokers, [3]), [f"fresh-{number}:value" for number in range(100)]
+def begin_anew_with_a_pending_deletion(brokers, request):
+    """Broker 3 leads an empty log. The controller gets its report of the recovery once the returned event is set."""
+    cluster = delete_without_broker_3(brokers, [3])
     cluster.restart(3)
     cluster.delay_metadata(3)
     cluster.restart(1, 2)
@@ -80,7 +82,28 @@ def test_a_new_log_keeps_its_records(brokers, request):
     cluster.wait_for(lambda: cluster.apus("storage", "give-up", 3, "orders:0", check=False).returncode == 0, "the log is given up")
     cluster.alter("flush.policy", "fsync")
     cluster.wait_for_leader()
-    acknowledged = cluster.offer(fresh)
+    return cluster, gate
+
+
+def test_a_new_log_keeps_its_records_through_a_quorum_recovery(brokers, request):
+    cluster, gate = begin_anew_with_a_pending_deletion(brokers, request)
+    cluster.reassign(3, 4)
+    cluster.wait_for_metadata()
+    restore = copy_metadata(cluster)
+    gate.set()
+    cluster.wait_for_isr(3, 4)
+    cluster.write(NEW)
+    cluster.kill(1, 2, 3, 4)
+    restore()
+    recover_quorum(cluster)
+    cluster.restart(1, 2, 3, 4)
+    cluster.wait_for_isr(3, 4)
+    cluster.expect_records(NEW)
+
+
+def test_a_new_log_keeps_its_records(brokers, request):
+    cluster, _ = begin_anew_with_a_pending_deletion(brokers, request)
+    acknowledged = cluster.offer([f"fresh-{number}:value" for number in range(100)])
     cluster.kill(3)
     cluster.relay.pass_on = lambda frame: frame
     cluster.restart(3)

@@ -61,6 +61,23 @@ import Testing
     #expect(try Self.leader(afterResyncIn: -1) == nil)
   }
 
+  /// Both replicas crashed under `flush.policy=os`, and only broker 2 has stored a deletion. The resync was in epoch 5.
+  @Test(arguments: [false, true], [false, true])
+  func aDeletionHoldsOnceTheResyncIsApplied(isTruncating: Bool, isEmptied: Bool) throws {
+    var harness = try BrokerLifecycleTests().cluster(2).0
+    let id = try harness.createTopic("t", [1, 2], minInSync: 2)
+    var mirrored = MirroredTopic(topicID: id.topicID, linkID: .zero, sourceTopicID: .zero)
+    (mirrored[id.partition].truncationEpoch, mirrored[id.partition].isTruncating) = (LeaderEpoch(5), isTruncating)
+    harness.commit([.mirror(.topic(mirrored))])
+    try harness.losePower(syncedEpochs: [1: .unknown, 2: .unknown])
+    let whole = UncleanElections.LogEnd(NodeID(1), leaderEpoch: LeaderEpoch(4), endOffset: Offset(100))
+    var trimmed = UncleanElections.LogEnd(NodeID(2), leaderEpoch: LeaderEpoch(isEmptied ? -1 : 4), endOffset: Offset(100))
+    trimmed.startOffset = Offset(isEmptied ? 100 : 50)
+    let partitionEpoch = try #require(harness.image.partition(id)).partitionEpoch
+    #expect(try harness.run(ElectUncleanLeader(id, partitionEpoch: partitionEpoch, logEnds: [whole, trimmed])) == NodeID(1))
+    #expect(harness.image.partition(id)?.electedLogStart == (isTruncating ? .zero : trimmed.startOffset))
+  }
+
   @Test func groupsMustBeCheckedUntilAResyncHasCaughtUp() throws {
     #expect(try Self.accepts([.promote]))
     #expect(try !Self.accepts([.resync, .report(.copying), .promote]))

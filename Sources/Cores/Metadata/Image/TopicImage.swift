@@ -39,7 +39,7 @@ public struct PartitionImage: Sendable, Hashable {
   public var suspectReplicas: [NodeID] = []
   /// A leader that was elected for its longer log may have missed a deletion, and starts its log here. Zero once it has a follower in sync.
   public var electedLogStart: Offset = .zero
-  /// Of the election that first named that offset. Later records stay, also if a quorum recovery has forgotten that they were written.
+  /// Of the comparison that found that offset. Later records stay, also if a quorum recovery has forgotten that they were written.
   public var electedLogStartEpoch: LeaderEpoch = .unknown
   /// The log directory of each assigned replica, in their order; `.zero` where it is not known (KIP-858).
   public var directories: [KafkaUUID]
@@ -103,7 +103,8 @@ public struct PartitionImage: Sendable, Hashable {
       self.leaderEpoch = LeaderEpoch(self.leaderEpoch.rawValue + 1)
       if leader != .none { self.epochBeforeRecovery = .unknown }
       if leader != .none, self.leaderRecoveryState == .recovering {
-        if change.electedLogStart != self.electedLogStart { self.electedLogStartEpoch = self.leaderEpoch }
+        let isNew: Bool = change.electedLogStart != self.electedLogStart || change.reason == .mostCompleteLog
+        if isNew { self.electedLogStartEpoch = self.leaderEpoch }
         (self.uncleanLeaderEpoch, self.electedLogStart) = (self.leaderEpoch, change.electedLogStart)
         if change.reason == .uncleanElection { (self.uncleanChoiceEpoch, self.isUncleanChoice) = (self.leaderEpoch, true) }
       }

@@ -50,7 +50,7 @@ struct ReplicaComparison {
     guard let best = ranked.first(where: { log in !self.ends.contains { self.knowsCommit($0, missingFrom: log) } }) else { return nil }
     // If records were written after the metadata's last epoch, a forgotten election may have abandoned the pending deletion.
     let isPending: Bool = best.reachedEpoch <= logs.knownEpoch
-    let start: Offset = max(logs.logStart(for: best), isPending ? min(self.pendingStart, best.endOffset) : .zero)
+    let start: Offset = max(logs.logStart(for: best), isPending ? self.pendingStart(in: best) : .zero)
     let stale: [NodeID] = logs.replicas(behind: best)
     return (best.replica, start > best.startOffset ? start : nil, stale, !stale.isEmpty && best.reachedEpoch > logs.knownEpoch)
   }
@@ -68,10 +68,18 @@ struct ReplicaComparison {
     return Self.best(further.ordered { $0.startOffset > $1.startOffset })?.replica
   }
 
-  /// Whether the logs are the same except for their start. A resync reuses offsets, so a start from before one does not count.
+  /// Whether the logs are the same except for their start.
   private func hasDeletedMore(_ log: LogEnd, than other: LogEnd) -> Bool {
-    log.startOffset > other.startOffset && log.endOffset == other.endOffset && log.leaderEpoch >= self.resyncEpoch
+    log.startOffset > other.startOffset && log.endOffset == other.endOffset && self.startApplies(of: log, to: other)
       && (log.leaderEpoch == other.leaderEpoch || Self.isEmptied(log))
+  }
+
+  /// A resync reuses offsets, so a former member's start may be that of records which `other` no longer has.
+  private func startApplies(of member: LogEnd, to other: LogEnd) -> Bool {
+    if member.leaderEpoch >= self.resyncEpoch { return true }
+    guard self.isResyncApplied else { return false }
+    return Self.isEmptied(member) || member.leaderEpoch == other.leaderEpoch
+      || other.epochEnds[member.leaderEpoch] ?? .unknown >= member.startOffset
   }
 
   /// The replica that has the most of what was committed, if every former member may have lost unsynced records.
@@ -103,14 +111,20 @@ struct ReplicaComparison {
       return .zero
     }
     // That member's start may be of an abandoned history.
-    if self.partition.isUncleanChoice { return min(self.pendingStart, own.endOffset) }
-    // A resync reuses offsets, and a member may not have applied it yet.
-    let members: [LogEnd] = self.ends.filter { self.partition.formerMembers.contains($0.replica) && $0.leaderEpoch >= self.resyncEpoch }
-    return min(members.map(\.startOffset).reduce(self.pendingStart, max), own.endOffset)
+    if self.partition.isUncleanChoice { return self.pendingStart(in: own) }
+    let members: [LogEnd] = self.ends.filter { self.partition.formerMembers.contains($0.replica) && self.startApplies(of: $0, to: own) }
+    return min(members.map(\.startOffset).reduce(self.pendingStart(in: own), max), own.endOffset)
   }
 
   /// What the last election handed to its leader. The replicas that knew of the deletion may have been removed since.
-  private var pendingStart: Offset { self.partition.uncleanLeaderEpoch > self.resyncEpoch ? self.partition.electedLogStart : .zero }
+  /// It ends before the records that were written after that election: the log may have begun anew.
+  private func pendingStart(in log: LogEnd) -> Offset {
+    guard self.partition.uncleanLeaderEpoch > self.resyncEpoch else { return .zero }
+    let since: LeaderEpoch = self.partition.electedLogStartEpoch
+    guard since != .unknown, log.leaderEpoch >= since else { return min(self.partition.electedLogStart, log.endOffset) }
+    // The same in any order.
+    return min(self.partition.electedLogStart, log.epochEnds.filter { $0.key < since }.values.max() ?? .zero)
+  }
 
   /// The choice of an unclean election. Only an operator can choose a copy that a reassignment has not finished.
   var longest: NodeID? {
@@ -155,6 +169,13 @@ struct ReplicaComparison {
     self.state.image.mirrors[self.request.partition.topicID]?[self.request.partition.partition].truncationEpoch ?? .unknown
   }
 
+  /// Whether every former member has carried out the last resync. A leader reports its end only then.
+  private var isResyncApplied: Bool {
+    let id: TopicIDPartition = self.request.partition
+    if self.resyncEpoch == .unknown { return true }
+    return self.state.image.mirrors[id.topicID]?[id.partition].isTruncating == false && !self.partition.isRecovered
+  }
+
   /// Records that an unclean election or a resync gave up do not count. An emptied log has no epoch, and its end all the same.
   private func knowsCommit(_ witness: LogEnd, missingFrom other: LogEnd) -> Bool {
     var lossEpoch: LeaderEpoch = self.partition.uncleanLeaderEpoch
@@ -163,7 +184,7 @@ struct ReplicaComparison {
     let isMember: Bool =
       self.partition.awaitedReplicas.isEmpty
       ? self.partition.formerMembers.contains(witness.replica) : witness.reachedEpoch >= lossEpoch || witness.reachedEpoch == .unknown
-    let isCurrent: Bool = witness.leaderEpoch == .unknown && self.resyncEpoch == .unknown && isMember
+    let isCurrent: Bool = witness.leaderEpoch == .unknown && self.isResyncApplied && isMember
     if witness.committedEpoch < lossEpoch, !isCurrent { return false }
     return witness.highWatermark > other.endOffset || (witness.committedEpoch > other.leaderEpoch && other.leaderEpoch != .unknown)
   }

@@ -210,7 +210,7 @@
       MutantCase("forgetsAborted", 20..<24, load: .transactions),
       MutantCase("trustsTransactions", 20..<24, load: .transactions),
       MutantCase(
-        "countsMarkersEarly", 244..<284, nodes: 1, seconds: 60, faults: [.powerAtWrite, .power, .slowDisk], load: .transactions),
+        "countsMarkersEarly", 550..<590, nodes: 1, seconds: 60, faults: [.powerAtWrite, .power, .slowDisk], load: .transactions),
       MutantCase("forgetsMarkers", 1..<20, load: .transactions),
       // Groups'.
       MutantCase("countsOpenOffsets", 36..<66, load: .transactions),

@@ -38,9 +38,11 @@ def cut_to_synced_size(cluster, segment):
     os.truncate(segment, size)
 
 
-def start_without(cluster, path, away):
+def start_without(cluster, path, away, leaves_directory=False):
     away.mkdir()
     path.rename(away / path.name)
+    if leaves_directory:
+        path.mkdir()
     cluster.restart(1)
     cluster.wait_for_heartbeats(1)
     cluster.stop(1)
@@ -85,23 +87,30 @@ def test_a_log_is_not_restored_without_its_waiting_records(brokers, tmp_path):
     expect_everything(cluster)
 
 
-def test_the_last_segment_is_away(brokers, tmp_path):
+@pytest.mark.parametrize("more", ["", "moved", "metadata"], ids=["in place", "moved to another disk", "with partition.metadata"])
+def test_the_last_segment_is_away(brokers, tmp_path, more):
     cluster = with_two_disks(brokers, WRITE_AHEAD)
-    last = max(write_and_crash(cluster).glob("*.log"))
-    cut_to_synced_size(cluster, last)
+    cut_to_synced_size(cluster, max(write_and_crash(cluster).glob("*.log")))
+    if more == "moved":
+        move_by_hand(cluster)
+    log = home_and_other(cluster)[0] / LOG
+    last, metadata = max(log.glob("*.log")), (log / "partition.metadata").read_bytes()
+    if more == "metadata":
+        (log / "partition.metadata").unlink()
     start_without(cluster, last, tmp_path / "away").rename(last)
+    (log / "partition.metadata").write_bytes(metadata)
     expect_everything(cluster)
 
 
-@pytest.mark.parametrize("is_directory", [True, False], ids=["directory", "segment"])
-def test_a_log_is_away_before_its_first_checkpoint(brokers, tmp_path, is_directory):
+@pytest.mark.parametrize("what", ["directory", "contents", "segment"])
+def test_a_log_is_away_before_its_first_checkpoint(brokers, tmp_path, what):
     cluster = brokers(2, WRITE_AHEAD | {"replica.high.watermark.checkpoint.interval.ms": 600_000})
     cluster.create_topic([1], records=[])
     for record in NEW:
         cluster.write([record])
     cluster.lose_power(1)
-    path = cluster.nodes[1].data / LOG if is_directory else cluster.segments(1)[0]
-    start_without(cluster, path, tmp_path / "away").rename(path)
+    path = cluster.segments(1)[0] if what == "segment" else cluster.nodes[1].data / LOG
+    start_without(cluster, path, tmp_path / "away", leaves_directory=what == "contents").rename(path)
     cluster.restart(1)
     cluster.wait_for_leader()
     cluster.expect_records(NEW)

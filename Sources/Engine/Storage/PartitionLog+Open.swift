@@ -30,9 +30,9 @@ extension PartitionLog {
   ) throws(StorageError) -> PartitionLog {
     let placement = try store.locate(topicPartition)
     // Replaying would discard the entries of the missing segments.
-    if mustBeComplete, store.replay.isPending(topicPartition), try store.replay.hasLostSegments(topicPartition, in: store) {
-      let reached = store.checkpoints.highWatermark(of: topicPartition) ?? .zero
-      throw .incomplete(path: store.directory(of: topicPartition), logEndOffset: .zero, syncedOffset: reached)
+    if mustBeComplete, let lost = try store.replay.lostOffset(of: topicPartition, topicID: topicID, in: store) {
+      let reached = max(store.checkpoints.highWatermark(of: topicPartition) ?? .zero, store.replay.end(of: topicPartition))
+      throw .incomplete(path: store.directory(of: topicPartition), logEndOffset: lost, syncedOffset: reached)
     }
     try store.replay.finish(topicPartition, topicID: topicID, in: store)
     try store.settleWriteAhead(of: topicPartition)

@@ -51,7 +51,7 @@ public struct StrayRestoration {
     var paths = [stray]
     for store in self.stores {
       _ = try store.locate(target.partition)
-      if !replaces, store.replay.isPending(target.partition), try store.replay.hasLostSegments(target.partition, in: store) {
+      if !replaces, try store.replay.lostOffset(of: target.partition, topicID: target.topicID, in: store) != nil {
         throw .offline(
           path: store.directory(of: target.partition),
           reason: "its last records are only in the write-ahead log. Move its files back there and start the node, or give those "

@@ -73,7 +73,7 @@ final class WriteAheadReplay: Sendable {
     for partition in Array(pending.keys).ordered() {
       do {
         // It needs the entries when its files return.
-        if try self.hasLostSegments(partition, in: store) { continue }
+        if try self.lostOffset(of: partition, in: store) != nil { continue }
         // Only the cluster metadata can tell which topic the directory belongs to. If it is gone, it may have been moved.
         guard let topicID = try store.topicID(of: partition) else { continue }
         try Self.restore(pending[partition, default: []], of: topicID, in: store, synced: synced)
@@ -99,27 +99,34 @@ final class WriteAheadReplay: Sendable {
     }
   }
 
-  /// Whether segments were moved away that the entries may need: all of them, or one that no retention or compaction has removed. A
-  /// deletion of the partition removes its checkpoints too.
-  func hasLostSegments(_ partition: TopicPartition, in store: LogDirectory) throws(StorageError) -> Bool {
+  /// The first offset of the segments that were moved away, and that the entries may need: all of them, or one that no retention or
+  /// compaction has removed. A deletion of the partition removes its checkpoints too.
+  ///
+  /// - Parameter expected: stands in for a missing `partition.metadata`.
+  func lostOffset(of partition: TopicPartition, topicID expected: KafkaUUID? = nil, in store: LogDirectory) throws(StorageError) -> Offset?
+  {
+    guard let entries = self.pending.withLock({ $0[partition] }) else { return nil }
     let files: [(base: Offset, isSealed: Bool)] = try onDisk { () throws(DiskError) in
       guard try self.disk.kind(of: store.directory(of: partition)) != nil else { return [] }
       return try self.disk.list(store.directory(of: partition)).compactMap { entry in
         LogFileName.parse(entry.name).flatMap { base, kind in kind == .log || kind == .sealedLog ? (base, kind == .sealedLog) : nil }
       }
     }
-    if files.allSatisfy(\.isSealed), store.checkpoints.highWatermark(of: partition) ?? .zero > .zero { return true }
+    if files.allSatisfy(\.isSealed), store.checkpoints.highWatermark(of: partition) ?? .zero > .zero { return .zero }
     let bases: Set<Offset> = Set(files.map(\.base))
-    let topicID: KafkaUUID? = try store.topicID(of: partition)
-    guard let first = bases.min(), let last = bases.max() else { return topicID.map { self.isPending(partition, of: $0) } ?? false }
-    let (recoveryPoint, gapsEnd): (Offset, Offset) = (
-      store.checkpoints.recoveryPoint(of: partition), store.checkpoints.gapsEnd(of: partition)
-    )
-    return self.pending.withLock { $0[partition] ?? [] }.contains { entry in
-      entry.topicID == topicID && entry.segmentBaseOffset > first && !bases.contains(entry.segmentBaseOffset)
-        && entry.endOffset > (entry.segmentBaseOffset > last ? recoveryPoint : gapsEnd)
-    }
+    let topicID: KafkaUUID? = try store.topicID(of: partition) ?? expected
+    let homeless: [WriteAheadEntry] = entries.filter { $0.topicID == topicID && !bases.contains($0.segmentBaseOffset) }
+    if homeless.isEmpty { return nil }
+    guard let first = bases.min(), let last = bases.max() else { return .zero }
+    let undeleted: Offset = min(first, try FirstSegmentFile.read(of: partition, in: store) ?? first)
+    let recoveryPoint: Offset = store.checkpoints.recoveryPoint(of: partition)
+    let gapsEnd: Offset = store.checkpoints.gapsEnd(of: partition)
+    return homeless.filter { $0.segmentBaseOffset >= undeleted && $0.endOffset > ($0.segmentBaseOffset > last ? recoveryPoint : gapsEnd) }
+      .map(\.segmentBaseOffset).min()
   }
+
+  /// Where the partition's waiting entries end.
+  func end(of partition: TopicPartition) -> Offset { self.pending.withLock { $0[partition]?.map(\.endOffset).max() ?? .zero } }
 
   var isComplete: Bool { self.pending.withLock { $0.isEmpty } }
 
@@ -133,7 +140,12 @@ final class WriteAheadReplay: Sendable {
   func handOver(_ partition: TopicPartition, topicID: KafkaUUID?, from store: LogDirectory, to target: LogDirectory) throws(StorageError) {
     let recoveryPoint: Offset = store.checkpoints.recoveryPoint(of: partition)
     let unsynced: [WriteAheadEntry] = self.pending.withLock { $0[partition] ?? [] }.filter { $0.endOffset > recoveryPoint }
-    try Self.restore(unsynced, of: target.topicID(of: partition) ?? topicID, in: target, synced: true)
+    if try Self.restore(unsynced, of: target.topicID(of: partition) ?? topicID, in: target, synced: true) { return }
+    // The move may be unfinished. Opening the log decides that.
+    try target.replay.pending.withLock { pending throws(StorageError) in
+      try target.replay.save(pending.merging([partition: unsynced]) { _, moved in moved })
+      pending[partition] = unsynced
+    }
   }
 
   /// Drops the entries of logs that are gone, and not wanted.
@@ -167,18 +179,21 @@ final class WriteAheadReplay: Sendable {
     }
   }
 
-  /// The entries are those of one partition.
+  /// The entries are those of one partition. Returns false if a segment is missing.
+  @discardableResult
   private static func restore(
     _ entries: [WriteAheadEntry], of topicID: KafkaUUID?, in store: LogDirectory, synced: Bool
-  ) throws(StorageError) {
-    guard let partition = entries.first?.partition, !store.makes(.skipsWriteAheadReplay) else { return }
+  ) throws(StorageError) -> Bool {
+    guard let partition = entries.first?.partition, !store.makes(.skipsWriteAheadReplay) else { return true }
+    var hasAllSegments: Bool = true
     let recoveryPoint = store.checkpoints.recoveryPoint(of: partition)
     let bySegment = Dictionary(grouping: entries.filter { $0.topicID == topicID && $0.endOffset > recoveryPoint }) { $0.segmentBaseOffset }
     for base in Array(bySegment.keys).ordered() {
       let path = store.directory(of: partition) + "/" + LogFileName.name(base, .log)
       guard try onDisk({ () throws(DiskError) in try store.disk.kind(of: path) }) != nil else {
         try ExternalPartitions.rejectBrokenLink(path, on: store.disk)
-        // A segment's name is durable before its first entry, so a missing one was deleted by retention.
+        // A segment's name is durable before its first entry, so a missing one was deleted or moved away: see `lostOffset`.
+        hasAllSegments = false
         continue
       }
       try onDisk { () throws(DiskError) in
@@ -189,6 +204,7 @@ final class WriteAheadReplay: Sendable {
         if synced || !store.covers(status) { try file.sync() }
       }
     }
+    return hasAllSegments
   }
 
   /// Returns whether there were any.

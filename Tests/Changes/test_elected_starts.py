@@ -64,6 +64,21 @@ def test_a_missing_log_that_is_put_back(brokers, tmp_path):
     cluster.expect_records((OLD + NEW)[50:])
 
 
+def test_a_leader_takes_no_write_before_it_has_stored_the_start(brokers, tmp_path):
+    """After a quorum recovery, a record of a later epoch passes for proof that it has."""
+    cluster, gate = delete_without_broker_3(brokers, [3]), tmp_path / "gate"
+    cluster.nodes[3].environment["SLOW_CHECKPOINT_FILE"] = str(gate)
+    cluster.restart(3)
+    gate.touch()
+    cluster.restart(1, 2)
+    assert cluster.wait_for_leader() == 3
+    cluster.wait_for_metadata()
+    assert not happens_within(2, lambda: requests.produce(cluster.nodes[3], ["early:value"], acks=1) is None)
+    gate.unlink()
+    cluster.write(["late:value"])
+    cluster.expect_records([*(OLD + NEW)[50:], "late:value"])
+
+
 def begin_anew_with_a_pending_deletion(brokers, request):
     """Broker 3 leads an empty log. The controller gets its report of the recovery once the returned event is set."""
     cluster = delete_without_broker_3(brokers, [3])

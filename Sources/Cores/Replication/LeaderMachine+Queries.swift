@@ -108,7 +108,7 @@ extension LeaderMachine {
   /// Why a produce may not be appended, and not be acknowledged if it asks for less than all.
   public func refusalOfProduce(needsAll: Bool, now: Instant, lease: BrokerLease) -> ErrorCode? {
     if let refusal = self.refusalToSpeak(now: now, lease: lease) { return refusal }
-    if self.isRecovering, self.reusesDeletedOffsets { return .notLeaderOrFollower }
+    if self.unstoredLogStart != nil || self.isRecovering && self.reusesDeletedOffsets { return .notLeaderOrFollower }
     return needsAll && self.isUnderMinInSync && self.mutant != .ignoresMinInSync ? .notEnoughReplicas : nil
   }
 

@@ -155,7 +155,7 @@ public struct LeaderMachine<Token: Equatable & Sendable>: Sendable {
   var hasBegun = false
   var isRecovering: Bool
   let isUncleanChoice: Bool
-  /// The log start offset from the election, until it is stored. No proposal is made meanwhile, since the controller then forgets it.
+  /// The log start offset from the election, until it is stored. A proposal or a write meanwhile could make the controller forget it.
   public var unstoredLogStart: Offset?
   /// The log ends before that offset. A later election would delete new records with it, so none is taken until the recovery is stored.
   let reusesDeletedOffsets: Bool

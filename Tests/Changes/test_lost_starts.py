@@ -37,12 +37,13 @@ def test_a_restored_leader_beside_a_suspect(brokers, deleted):
     cluster.expect_records(OLD[deleted:])
 
 
-def test_a_lost_first_segment_does_not_pass_for_a_deletion(brokers):
+@pytest.mark.parametrize(("policy", "damaged"), [("fsync", 3), ("os", 3), ("os", 1)])
+def test_a_lost_first_segment_does_not_pass_for_a_deletion(brokers, policy, damaged):
     cluster = brokers(4)
-    cluster.create_topic([1, 2, 3], {"segment.bytes": 4_096, "min.insync.replicas": 3})
+    cluster.create_topic([1, 2, 3], {"segment.bytes": 4_096, "min.insync.replicas": 3, "flush.policy": policy})
     cluster.close_segment()
     cluster.kill(3, 2, 1)
-    first = cluster.segments(3)[0]
+    first = cluster.segments(damaged)[0]
     for file in [*first.parent.glob(f"{first.stem}.*"), *first.parent.glob("apus-*segment*")]:
         file.unlink()
     cluster.restart(3, 1)

@@ -262,6 +262,7 @@ extension ControllerDriver {
             ends[partition]?.startOffset = Offset(info.logStartOffset)
             ends[partition]?.knownLeaderEpoch = LeaderEpoch(info.currentLeaderEpoch)
             ends[partition]?.isStartInferred = info.isStartInferred
+            ends[partition]?.checkpointedStart = Offset(info.checkpointedLogStartOffset)
             ends[partition]?.isSyncing = info.isSyncing
             ends[partition]?.brokerEpoch = epoch
             for end in info.epochEnds.suffix(UncleanElections.epochEndsMax) {

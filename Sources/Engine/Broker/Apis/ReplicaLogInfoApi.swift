@@ -59,7 +59,8 @@ final class ReplicaLogInfoApi: Sendable {
         currentLeaderEpoch: catalog.image.topic(topic)?[PartitionID(id)]?.leaderEpoch.rawValue ?? -1, logEndOffset: info.end.rawValue,
         errorCode: .none, highWatermark: info.highWatermark.rawValue, committedLeaderEpoch: info.committedEpoch.rawValue,
         epochEnds: info.epochEnds.map { .init(epoch: $0.epoch.rawValue, endOffset: $0.endOffset.rawValue) },
-        logStartOffset: start.rawValue, isSyncing: syncs && Self.sync(partition), isStartInferred: start > checkpointed)
+        logStartOffset: start.rawValue, isSyncing: syncs && Self.sync(partition), isStartInferred: start > checkpointed,
+        checkpointedLogStartOffset: start > checkpointed ? checkpointed.rawValue : 0)
     }
   }
 

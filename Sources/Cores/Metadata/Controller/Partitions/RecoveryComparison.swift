@@ -23,10 +23,10 @@ struct RecoveryComparison {
   /// Below this offset, a replica has deleted the same records that `leader` has.
   func logStart(for leader: LogEnd) -> Offset {
     let related: [LogEnd] = self.ends.filter { other in
-      Self.commonEnd(leader, other) ?? .zero >= other.recordedStart
+      Self.commonEnd(leader, other) ?? .zero >= other.deletedEnd
         || (other.leaderEpoch == .unknown && other.reachedEpoch >= leader.reachedEpoch && other.endOffset <= leader.endOffset)
     }
-    return related.map(\.recordedStart).reduce(leader.startOffset, max)
+    return related.map(\.deletedEnd).reduce(leader.startOffset, max)
   }
 
   /// The replicas that may lack what `leader` has, or have what it has deleted.

@@ -101,7 +101,16 @@ struct ReplicaComparison {
       self.mayExtend(other, member) && (other.leaderEpoch, other.endOffset) != (best.leaderEpoch, best.endOffset)
         && !self.extends(best, other) && !self.knowsCommit(best, missingFrom: other)
     }
-    return isAmbiguous || self.ends.contains { self.knowsCommit($0, missingFrom: best) } ? nil : best.replica
+    return isAmbiguous || self.ends.contains { self.knowsCommit($0, missingFrom: best) } ? nil : self.fullest(like: best).replica
+  }
+
+  /// A log that has lost its first segments would delete their records everywhere, so a former member that has them leads instead.
+  private func fullest(like log: LogEnd) -> LogEnd {
+    let fuller: [LogEnd] = self.ends.filter {
+      log.isStartInferred && $0.startOffset < log.startOffset && ($0.leaderEpoch, $0.endOffset) == (log.leaderEpoch, log.endOffset)
+        && self.partition.formerMembers.contains($0.replica)
+    }
+    return fuller.min { $0.startOffset < $1.startOffset } ?? log
   }
 
   /// Where `leader` has to start its log, so that what the former members have deleted stays deleted. Its own start may be higher,
@@ -113,7 +122,7 @@ struct ReplicaComparison {
     // That member's start may be of an abandoned history.
     if self.partition.isUncleanChoice { return self.pendingStart(in: own) }
     let members: [LogEnd] = self.ends.filter { self.partition.formerMembers.contains($0.replica) && self.startApplies(of: $0, to: own) }
-    return min(members.map(\.startOffset).reduce(self.pendingStart(in: own), max), own.endOffset)
+    return min(members.map(\.deletedEnd).reduce(self.pendingStart(in: own), max), own.endOffset)
   }
 
   /// What the last election handed to its leader. The replicas that knew of the deletion may have been removed since.

@@ -46,8 +46,12 @@ public struct UncleanElections: Sendable, Equatable {
     public var isStartInferred: Bool = false
     /// An emptied log has no last record, and reports its epoch among `epochEnds`. The same in any order.
     var reachedEpoch: LeaderEpoch { self.epochEnds.keys.reduce(self.leaderEpoch, max) }
-    /// Records below this offset were deleted on purpose.
+    /// The checkpoint's, if the start is inferred.
+    public var checkpointedStart: Offset = .zero
+    /// Zero if the log may lack records that nobody deleted.
     var recordedStart: Offset { self.isStartInferred ? .zero : self.startOffset }
+    /// Records below this offset were deleted on purpose.
+    var deletedEnd: Offset { self.isStartInferred ? self.checkpointedStart : self.startOffset }
     /// The partition's, as far as its broker has read the metadata.
     public var knownLeaderEpoch: LeaderEpoch?
     /// Of the process that responded. The next one may have lost these records.

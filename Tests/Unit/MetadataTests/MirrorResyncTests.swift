@@ -8,7 +8,7 @@ import Testing
   /// - Parameter keepsEpoch: every request names the leader epoch from before the first.
   static func accepts(
     _ operations: [ChangeMirroredTopics.Operation], policy: String = "delete", isPrepared: Bool = false, keepsEpoch: Bool = false,
-    mutant: ControllerMutant? = nil
+    electedLogStart: Int64? = nil, mutant: ControllerMutant? = nil
   ) throws -> Bool {
     var harness = MachineHarness()
     harness.machine.mutant = mutant
@@ -18,6 +18,11 @@ import Testing
     var mirrored = MirroredTopic(topicID: id.topicID, linkID: link.id, sourceTopicID: .zero)
     mirrored.sourceConfigs = ["cleanup.policy": policy]
     harness.commit([.mirror(.link(link)), .mirror(.topic(mirrored))])
+    if let electedLogStart {
+      var election = PartitionChange()
+      (election.leader, election.leaderRecoveryState, election.electedLogStart) = (NodeID(1), .recovering, Offset(electedLogStart))
+      harness.commit([.partitionChange(id, election)])
+    }
     let first = harness.image
     for operation in operations {
       let partition = try #require((keepsEpoch ? first : harness.image).partition(id))
@@ -26,6 +31,7 @@ import Testing
       topic.isPrepared = isPrepared
       let request = ChangeMirroredTopics(operation, mirror: "m", topics: [topic])
       guard let decision = try? request.decide(on: harness.machine, nextOffset: harness.nextOffset, applied: []) else { return false }
+      if electedLogStart != nil, decision.response != [nil], decision.records.isEmpty { return false }
       #expect(decision.response == [nil])
       harness.commit(decision.records)
     }
@@ -35,6 +41,11 @@ import Testing
   @Test(arguments: ["delete", "compact", "compact,delete"]) func onlyACompactedTopicMustBeSaved(policy: String) throws {
     #expect(try Self.accepts([.resync], policy: policy) == (policy == "delete"))
     #expect(try Self.accepts([.resync], policy: policy, isPrepared: true))
+  }
+
+  @Test func aResyncWaitsForAHandedOverLogStart() throws {
+    #expect(try Self.accepts([.resync], electedLogStart: 0))
+    #expect(try !Self.accepts([.resync], electedLogStart: 3))
   }
 
   /// All replicas return from a power loss. Broker 3 has a longer log of epoch 4, and knows that it was committed.

@@ -139,6 +139,12 @@ public struct ChangeMirroredTopics: RetriableRequest {
       guard mirrored.state == .copying, let partition = topic[asked.id], partition.leaderEpoch == asked.leaderEpoch,
         let offset = asked.state.divergingOffset
       else { throw ApiError(.invalidRequest, "Partition \(topic.name)-\(asked.id) has changed meanwhile. Try again.") }
+      // A resync reuses offsets, so no later election could tell which records that deletion meant.
+      guard partition.electedLogStart == .zero else {
+        throw ApiError(
+          .invalidRequest,
+          "Partition \(topic.name)-\(asked.id) is still recovering from an election. Start its other replicas, and try again.")
+      }
       (mirrored[asked.id].divergingOffset, mirrored[asked.id].isTruncating) = (offset, true)
       mirrored[asked.id].isCatchingUp = true
       mirrored[asked.id].evidence.sourceEpoch = .unknown

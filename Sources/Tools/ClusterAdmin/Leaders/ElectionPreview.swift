@@ -133,7 +133,7 @@ package struct ElectionPreview {
       // Only the controller learns the leader epoch of such a log.
       let emptied: [String] = there.compactMap { each in
         guard each.node != longest.node, let end = each.end, end.leaderEpoch ?? -1 < 0, end.offset > 0 else { return nil }
-        return "; broker \(each.node) has deleted all records below offset \(end.offset), which return unless it is elected"
+        return "; broker \(each.node) has deleted all records below offset \(end.offset), which can return unless it is elected"
       }
       return "broker \(longest.node) has the longest log\(emptied.joined())\(rest)"
     }

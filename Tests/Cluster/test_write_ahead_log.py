@@ -50,6 +50,22 @@ def test_a_clean_shutdown_removes_the_files(tmp_path):
         assert values(broker.start()) == written
 
 
+@pytest.mark.parametrize("name", ["t-0", SEGMENT], ids=["directory", "segment"])
+def test_an_export_waits_for_the_files_that_its_entries_need(tmp_path, name):
+    with Apus(tmp_path / "data") as broker:
+        written, size = write_until_logged(broker)
+        broker.kill()
+        os.truncate(broker.data / SEGMENT, size)
+        away = (broker.data / name).rename(tmp_path / "away")
+        result = apus("migrate", "export", broker.data, check=False)
+        assert result.returncode == 1
+        assert "only in the write-ahead log" in result.stderr
+        away.rename(broker.data / name)
+        apus("migrate", "export", broker.data)
+        assert not list(broker.data.glob("*.wal"))
+        assert values(broker.start()) == written
+
+
 @pytest.mark.long
 def test_records_of_the_first_release_are_not_overwritten(tmp_path):
     with Apus(tmp_path / "data") as broker:

@@ -66,9 +66,11 @@ public struct DirectoryExport {
   }
 
   /// Replays the write-ahead logs, recovers and closes every log, calls `exportMetadata`, and lets Kafka start. Takes the locks itself.
+  ///
+  /// - Parameter isAssigned: whether the node has a replica of the partition.
   public func finish(
-    _ identity: MetaProperties, now: Timestamp, generator: inout some RandomNumberGenerator, closed: ([StorageNotice]) -> Void,
-    exportMetadata: () throws -> Void
+    _ identity: MetaProperties, now: Timestamp, generator: inout some RandomNumberGenerator,
+    isAssigned: (TopicPartition) -> Bool = { _ in true }, closed: ([StorageNotice]) -> Void, exportMetadata: () throws -> Void
   ) throws {
     var stores: [LogDirectory] = []
     defer { for store in stores { store.unlock() } }
@@ -82,7 +84,15 @@ public struct DirectoryExport {
           disk: self.disk, path: directory.path, nodeID: identity.nodeID, clusterID: identity.clusterID, newClusterID: identity.clusterID,
           generator: &generator))
     }
-    for store in stores { try self.closeLogs(of: store, others: stores.filter { $0 !== store }, now: now, closed) }
+    let present: Set<TopicPartition> = Set(try stores.flatMap { try $0.list().partitions })
+    for store in stores {
+      if let absent = store.replay.partitions.first(where: { isAssigned($0) && !present.contains($0) }) {
+        throw Self.refusal(absent, in: store)
+      }
+    }
+    for store in stores { try self.closeLogs(of: store, others: stores.filter { $0 !== store }, isAssigned, now: now, closed) }
+    // A later adoption would replay them over Kafka's records.
+    for store in stores { try store.replay.discardPending() }
     try exportMetadata()
     var locks: [any Sendable] = []
     defer { withExtendedLifetime(locks) {} }
@@ -95,7 +105,18 @@ public struct DirectoryExport {
     try self.markers.unblockKafka()
   }
 
-  private func closeLogs(of store: LogDirectory, others: [LogDirectory], now: Timestamp, _ closed: ([StorageNotice]) -> Void) throws {
+  /// Kafka cannot read the write-ahead log.
+  private static func refusal(_ partition: TopicPartition, in store: LogDirectory) -> StorageError {
+    .offline(
+      path: store.directory(of: partition),
+      reason: "files of it are missing, and its last records are only in the write-ahead log. Move them back, or start Apus and follow "
+        + "`apus cluster status`. Then export again")
+  }
+
+  private func closeLogs(
+    of store: LogDirectory, others: [LogDirectory], _ isAssigned: (TopicPartition) -> Bool, now: Timestamp,
+    _ closed: ([StorageNotice]) -> Void
+  ) throws {
     store.keepKafkaFormat(true)
     let listing = try store.list()
     for path in listing.deleted { try self.disk.removeTree(path) }
@@ -105,6 +126,7 @@ public struct DirectoryExport {
         try self.requireEmpty(partition, in: store)
       }
       if let notice = try MovedLog(partition, in: store, others: others).settle(topicID: nil) { notices.append(notice) }
+      if isAssigned(partition), try store.replay.lostOffset(of: partition, in: store) != nil { throw Self.refusal(partition, in: store) }
       var (log, report) = try PartitionLog.open(in: store, topicPartition: partition, config: LogConfig(), now: now)
       try log.closeCleanly()
       closed(exchange(&notices, with: []) + report.notices)

@@ -46,12 +46,14 @@ public struct StrayRestoration {
 
   /// Completes what a crash left unfinished in the stray and in the current log. Call it before they are examined.
   ///
-  /// - Parameter replaces: gives up the records that wait in the write-ahead log for missing segments.
+  /// - Parameter replaces: gives up the records that wait in the write-ahead log for missing segments, and that the stray lacks.
   public func prepare(stray: String, for target: Target, replaces: Bool = false) throws(StorageError) {
     var paths = [stray]
     for store in self.stores {
       _ = try store.locate(target.partition)
-      if !replaces, try store.replay.lostOffset(of: target.partition, topicID: target.topicID, in: store) != nil {
+      if !replaces, try store.replay.lostOffset(of: target.partition, topicID: target.topicID, in: store) != nil,
+        try !store.replay.isContained(target.partition, topicID: target.topicID, in: stray)
+      {
         throw .offline(
           path: store.directory(of: target.partition),
           reason: "its last records are only in the write-ahead log. Move its files back there and start the node, or give those "

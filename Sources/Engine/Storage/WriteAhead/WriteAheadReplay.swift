@@ -125,9 +125,23 @@ final class WriteAheadReplay: Sendable {
       .map(\.segmentBaseOffset).min()
   }
 
+  /// Whether the segments in `directory` already have every record that waits for the partition.
+  func isContained(_ partition: TopicPartition, topicID: KafkaUUID, in directory: String) throws(StorageError) -> Bool {
+    try onDisk { () throws(DiskError) in
+      for entry in self.pending.withLock({ $0[partition] ?? [] }) where entry.topicID == topicID {
+        let path: String = directory + "/" + LogFileName.name(entry.segmentBaseOffset, .log)
+        guard try self.disk.kind(of: path) != nil else { return false }
+        let stored: [UInt8] = try SmallFile.bytes(of: self.disk.open(path, .read), at: entry.position, count: entry.bytes.readableBytes)
+        if !stored.elementsEqual(entry.bytes.readableBytesView) { return false }
+      }
+      return true
+    }
+  }
+
   /// Where the partition's waiting entries end.
   func end(of partition: TopicPartition) -> Offset { self.pending.withLock { $0[partition]?.map(\.endOffset).max() ?? .zero } }
 
+  var partitions: [TopicPartition] { self.pending.withLock { Array($0.keys) }.ordered() }
   var isComplete: Bool { self.pending.withLock { $0.isEmpty } }
 
   func isPending(_ partition: TopicPartition) -> Bool { self.pending.withLock { $0[partition] != nil } }

@@ -52,6 +52,12 @@ struct ExportedNode {
     ]
   }
 
+  /// Tells whether the node has a replica of a partition. Without metadata, it may have any.
+  func assignment() -> (TopicPartition) -> Bool {
+    guard let image = MetadataInspection(logDirectory: self.metadataLogDirectory, on: PosixDisk()).image else { return { _ in true } }
+    return { image.topic($0.topic)?[$0.partition]?.isReplica(self.identity.nodeID) == true }
+  }
+
   /// Whether Apus has not run since Kafka did, or since an export completed.
   func isReadableByKafka() throws -> Bool {
     try !self.markers.isKafkaBlocked() && self.directories.allSatisfy { try self.markers.needsAdoption($0.path) }

@@ -41,7 +41,8 @@ struct MigrateExport: AsyncParsableCommand {
     var (bar, done, generator) = (ProgressBar("partitions"), 0, SystemRandomNumberGenerator())
     defer { bar.clear() }
     let total = node.directories.reduce(0) { $0 + $1.contents.partitions.count }
-    try export.finish(node.identity, now: Timestamp(WallClock.milliseconds()), generator: &generator) { notices in
+    let now: Timestamp = Timestamp(WallClock.milliseconds())
+    try export.finish(node.identity, now: now, generator: &generator, isAssigned: node.assignment()) { notices in
       for notice in notices { StandardError.notice(TerminalText.escaped("\(notice)")) }
       done += 1
       bar.show(done, of: total)

@@ -12,8 +12,10 @@ struct StorageRestore: AsyncParsableCommand {
     commandName: "restore", abstract: "Make strays the logs of their partitions again, while the node is stopped.",
     discussion: """
       Restores each stray that has everything its partition's current log has, if this broker is the only replica. Records keep their \
-      offsets. For every other stray it prints the choices. No record is deleted: a replaced log becomes a stray. If it is interrupted, \
-      run it again.
+      offsets. For every other stray it prints the choices. A replaced log becomes a stray. If it is interrupted, run it again.
+
+      If the partition's files are missing after a crash and the write-ahead log has records that the stray lacks, the stray is not \
+      restored. --replace gives those records up. No other record is deleted.
 
       --topic copies the records into another topic, also from a topic that was deleted. Create that topic first, with one replica on this \
       broker and retention.ms=-1. --stray also accepts the path of a partition directory elsewhere, such as in a backup, and copies it.

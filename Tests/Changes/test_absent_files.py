@@ -102,18 +102,32 @@ def test_the_last_segment_is_away(brokers, tmp_path, more):
     expect_everything(cluster)
 
 
+@pytest.mark.parametrize("crashes", ["write-ahead log", "no write-ahead log", "after a replay"])
 @pytest.mark.parametrize("what", ["directory", "contents", "segment"])
-def test_a_log_is_away_before_its_first_checkpoint(brokers, tmp_path, what):
-    cluster = brokers(2, WRITE_AHEAD | {"replica.high.watermark.checkpoint.interval.ms": 600_000})
+def test_a_log_is_away_before_its_first_checkpoint(brokers, tmp_path, what, crashes):
+    settings = {} if crashes == "no write-ahead log" else WRITE_AHEAD
+    cluster = brokers(2, settings | {"replica.high.watermark.checkpoint.interval.ms": 600_000})
     cluster.create_topic([1], records=[])
     for record in NEW:
         cluster.write([record])
     cluster.lose_power(1)
+    if crashes == "after a replay":
+        cluster.restart(1)
+        cluster.kill(1)
     path = cluster.segments(1)[0] if what == "segment" else cluster.nodes[1].data / LOG
     start_without(cluster, path, tmp_path / "away", leaves_directory=what == "contents").rename(path)
     cluster.restart(1)
     cluster.wait_for_leader()
     cluster.expect_records(NEW)
+
+
+def test_a_new_log_is_listed_only_until_its_checkpoint(brokers):
+    cluster = brokers(1, {"replica.high.watermark.checkpoint.interval.ms": 600_000})
+    cluster.create_topic([1])
+    listing = cluster.nodes[1].data / "apus-new-logs"
+    assert LOG in listing.read_text()
+    assert cluster.nodes[1].stop() == 0
+    assert not listing.exists()
 
 
 @pytest.mark.parametrize("segment_bytes", [4_096, 1 << 20], ids=["closed segment", "last segment"])

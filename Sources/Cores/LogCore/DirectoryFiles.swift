@@ -126,6 +126,8 @@ public enum LogDirectoryFile {
   public static let externalPartitions = "apus-external-partitions"
   /// Not Kafka's: the partitions whose logs `apus storage restore` is replacing, one per line.
   public static let restoring = "apus-restoring"
+  /// Not Kafka's: the logs that have synced records but no checkpointed high watermark.
+  public static let newLogs: String = "apus-new-logs"
 
   /// The text of a file that lists partitions.
   public static func text(partitions: [TopicPartition]) -> String { partitions.sorted().map { "\($0)\n" }.joined() }

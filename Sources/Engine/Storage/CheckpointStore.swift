@@ -44,6 +44,7 @@ final class CheckpointStore: Sendable {
   }
   /// False if the directory was new, or its checkpoint files were deleted.
   let hadFiles: Bool
+  let newLogs: NewLogsFile
   private let hasLostRecoveryPoints: Bool
   private let disk: any DiskPort
   private let directory: String
@@ -60,6 +61,7 @@ final class CheckpointStore: Sendable {
   ) throws(StorageError) {
     let directory = names.path
     (self.disk, self.directory, self.names) = (disk, directory, names)
+    self.newLogs = try onDisk { () throws(DiskError) in try NewLogsFile(names, on: disk) }
     self.startCopy = CheckpointCopy(named: LogDirectoryFile.logStartCopy, in: names, on: disk)
     self.tombstonesCopy = CheckpointCopy(named: LogDirectoryFile.tombstonesCopy, in: names, on: disk)
     let starts: CheckpointCopy.Content? = try self.startCopy.read(isCurrent: isCopyCurrent)
@@ -313,6 +315,7 @@ final class CheckpointStore: Sendable {
   ///
   /// - Parameter writes: false leaves the files to the next `write` or `forget`.
   func forget(_ partition: TopicPartition, writes: Bool = true) throws(StorageError) {
+    let wasNew: Bool = self.newLogs.remove(partition)
     let mustWrite = self.tables.withLock { tables in
       tables.recoveryPoints.set(nil, of: partition)
       tables.logStartOffsets.set(nil, of: partition)
@@ -325,8 +328,8 @@ final class CheckpointStore: Sendable {
       let isWritten =
         tables.isInDoubt || tables.writtenRecoveryPoints[partition] != nil || tables.writtenLogStartOffsets[partition] != nil
         || tables.writtenHighWatermarks[partition] ?? .zero > .zero
-      if isWritten { tables.forgotten.insert(partition) }
-      return isWritten
+      if isWritten || wasNew { tables.forgotten.insert(partition) }
+      return tables.forgotten.contains(partition)
     }
     if mustWrite, writes { try self.write() }
   }
@@ -372,6 +375,8 @@ final class CheckpointStore: Sendable {
             try self.tombstonesCopy.write(tombstones)
           }
           if [recovery, starts, marks, compacted, gaps, tombstones].contains(where: { $0 != nil }) { try self.names.sync() }
+          self.newLogs.removeAll { log in (marks ?? self.tables.withLock { $0.writtenHighWatermarks })[log] ?? .zero > .zero }
+          try self.newLogs.write()
         } catch {
           self.tables.withLock { tables in
             if recovery != nil { tables.recoveryPoints.isChanged = true }

@@ -252,8 +252,14 @@ public final class LogDirectory: Sendable {
   /// Whether records wait in the write-ahead log for this log's files.
   public func hasWaitingRecords(of partition: TopicPartition, topicID: KafkaUUID) -> Bool { self.replay.isPending(partition, of: topicID) }
 
-  /// Drops the waiting write-ahead entries of the partitions that the node no longer has. Blocks.
-  public func discardWriteAhead(keeping isWanted: (TopicPartition) -> Bool) throws(StorageError) {
+  /// Whether the checkpoints, or the list of logs that are too new for them, show that this log had records.
+  public func hadRecords(of partition: TopicPartition, topicID: KafkaUUID) -> Bool {
+    max(self.checkpoints.highWatermark(of: partition) ?? .zero, self.checkpoints.newLogs.endOffset(of: partition, topicID: topicID)) > .zero
+  }
+
+  /// Drops the waiting write-ahead entries of the partitions that the node no longer has, and their lines in `NewLogsFile`. Blocks.
+  public func forgetRecords(except isWanted: (TopicPartition) -> Bool) throws(StorageError) {
+    self.checkpoints.newLogs.removeAll { !isWanted($0) }
     try self.replay.discardDeleted(in: self, isWanted: isWanted)
   }
 
@@ -318,7 +324,8 @@ public final class LogDirectory: Sendable {
   /// For a command, which cannot tell whether a log that is absent after a crash will come back. It then has to be recovered. Blocks.
   public func closeAfterCommand() throws(StorageError) {
     let opened: Set<TopicPartition> = self.opened.withLock { $0 }
-    if self.wasClosedCleanly || self.replay.isComplete && self.checkpoints.partitionsWithRecords.allSatisfy(opened.contains) {
+    let withRecords: [TopicPartition] = self.checkpoints.partitionsWithRecords + self.checkpoints.newLogs.partitions
+    if self.wasClosedCleanly || self.replay.isComplete && withRecords.allSatisfy(opened.contains) {
       return try self.closeCleanly(brokerEpoch: self.cleanShutdownBrokerEpoch ?? .unknown)
     }
     try self.checkpoints.write()

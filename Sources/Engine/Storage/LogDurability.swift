@@ -30,6 +30,11 @@ struct LogDurability: Sendable {
   /// The topic ID for an entry in the write-ahead log; nil if the next flush has to sync files.
   var writeAheadTopicID: KafkaUUID? { self.unsyncedDirectories.isEmpty && !self.isExternal ? self.topicID : nil }
 
+  /// The topic ID if a flush up to `end` is the first one with records.
+  func topicID(ifFirstFlushUpTo end: Offset) -> KafkaUUID? {
+    (self.flushedOffset == .zero || self.mayVanish) && end > .zero ? self.topicID : nil
+  }
+
   /// A power loss could take the log's directory, or all its segments.
   var mayVanish: Bool { self.unsyncedDirectories.count > 1 }
 

@@ -26,6 +26,8 @@ public final class FlushTicket: Sendable {
   let mayHaveEntries: Bool
   /// `LogDirectory.syncFileSystem` does not reach the log's files.
   let isExternal: Bool
+  /// Set if these are the log's first records.
+  private let newLog: (partition: TopicPartition, topicID: KafkaUUID)?
   /// Set if a commit to the write-ahead log can replace the sync.
   public let writeAheadCandidate: WriteAheadCandidate?
 
@@ -38,6 +40,7 @@ public final class FlushTicket: Sendable {
     (self.metadataFile, self.directories, self.store) = (metadataFile, log.durability.unsyncedDirectories, log.store)
     (self.mayHaveEntries, self.isExternal) = (log.topicPartition.topic != TopicName.clusterMetadata, log.durability.isExternal)
     self.writeAheadCandidate = writeAheadCandidate
+    self.newLog = if let topicID = log.durability.topicID(ifFirstFlushUpTo: boundary.offset) { (log.topicPartition, topicID) } else { nil }
   }
 
   /// Blocks: on the sync lane of the log's directory. An error means that the log is to be taken offline, never tried again:
@@ -54,9 +57,12 @@ public final class FlushTicket: Sendable {
     if self.store.makes(.leavesDirectoriesUnsynced) { return }
     if isSynced, !self.isExternal {
       if self.directories.contains(self.store.path) { try self.store.names.sync(onlyInDoubt: true) }
-      return
+    } else {
+      for directory in self.directories { try self.store.syncDirectory(directory) }
     }
-    for directory in self.directories { try self.store.syncDirectory(directory) }
+    if let newLog, self.mayHaveEntries {
+      self.store.checkpoints.newLogs.add(newLog.partition, topicID: newLog.topicID, endOffset: self.endOffset)
+    }
   }
 
   private func sync(_ file: any DiskFile) throws(DiskError) {

@@ -73,7 +73,8 @@ extension PartitionLog {
       try log.addSegment(now: now)
     }
     if segments.all.isEmpty {
-      let reached = max(recoveryPoint, store.checkpoints.highWatermark(of: topicPartition) ?? .zero)
+      let firstEnd: Offset = store.checkpoints.newLogs.endOffset(of: topicPartition, topicID: topicID)
+      let reached = max(recoveryPoint, store.checkpoints.highWatermark(of: topicPartition) ?? .zero, firstEnd)
       if mustBeComplete, reached > checkpointedStart, !files.isBeingEmptied {
         throw .incomplete(path: directory, logEndOffset: .zero, syncedOffset: reached)
       }

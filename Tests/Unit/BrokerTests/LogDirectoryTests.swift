@@ -197,7 +197,8 @@ struct LogDirectoryTests {
   @Test("A moved replica takes no record while a loss of power could bring its old log back", arguments: [LossMode.all, .none])
   func unsyncedMove(loss: LossMode) throws {
     let (node, partition) = try self.moving { node, _ in
-      node.disk.inject(DiskFault(.syncDirectory, .io, pathSuffix: "/one"))
+      // The removal of the log's checkpoints syncs the directory too.
+      for _ in 0..<2 { node.disk.inject(DiskFault(.syncDirectory, .io, pathSuffix: "/one")) }
     }
     try #require(node.disk.names(in: "/two").contains("t-\(partition)"))
     #expect(try node.produce("t", partition: partition, ["b"]).errorCode != .none)

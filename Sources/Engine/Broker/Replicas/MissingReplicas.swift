@@ -175,8 +175,7 @@ final class MissingReplicas: Sendable {
   private func formerHome(of name: TopicPartition, _ topicID: KafkaUUID) -> ServedDirectory? {
     self.directories.forPartitions.first { directory in
       if directory.store.hasWaitingRecords(of: name, topicID: topicID) { return true }
-      return directory.store.checkpointedHighWatermark(of: name) ?? .zero > .zero
-        && directory.leftovers.predecessors(of: name, topicID).isEmpty
+      return directory.store.hadRecords(of: name, topicID: topicID) && directory.leftovers.predecessors(of: name, topicID).isEmpty
     }
   }
 }

@@ -104,7 +104,7 @@ final class PartitionLoader: Sendable {
       }
       self.remover.forgetDeleted(listing, in: directory, except: lost + moved)
       // If that fails, the next clean stop drops them.
-      try? directory.store.discardWriteAhead { present.contains($0) || held[$0] != nil || listing.partitions.contains($0) }
+      try? directory.store.forgetRecords { present.contains($0) || held[$0] != nil || listing.partitions.contains($0) }
     }
     if held.isEmpty { self.directories.forgetReplaced() }
     self.remover.removeLeftovers(deleted)

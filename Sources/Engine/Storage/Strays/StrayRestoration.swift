@@ -46,20 +46,19 @@ public struct StrayRestoration {
 
   /// Completes what a crash left unfinished in the stray and in the current log. Call it before they are examined.
   ///
-  /// - Parameter replaces: gives up the records that wait in the write-ahead log for missing segments, and that the stray lacks.
+  /// - Parameter replaces: `restore` may give up records that wait in the write-ahead log for missing segments, and that the stray lacks.
   public func prepare(stray: String, for target: Target, replaces: Bool = false) throws(StorageError) {
     var paths = [stray]
     for store in self.stores {
       _ = try store.locate(target.partition)
-      if !replaces, try store.replay.lostOffset(of: target.partition, topicID: target.topicID, in: store) != nil,
-        try !store.replay.isContained(target.partition, topicID: target.topicID, in: stray)
-      {
+      if try store.replay.lostOffset(of: target.partition, topicID: target.topicID, in: store) == nil {
+        try store.replay.finish(target.partition, topicID: target.topicID, in: store)
+      } else if !replaces, try !store.replay.isContained(target.partition, topicID: target.topicID, in: stray) {
         throw .offline(
           path: store.directory(of: target.partition),
           reason: "its last records are only in the write-ahead log. Move its files back there and start the node, or give those "
             + "records up with --stray and --replace")
       }
-      try store.replay.finish(target.partition, topicID: target.topicID, in: store)
     }
     paths += try self.homes(of: target.partition).map { $0.directory(of: target.partition) }
     for path in paths {
@@ -83,6 +82,7 @@ public struct StrayRestoration {
     if outcome.wasCopied { source = try self.copy(stray, to: home, for: target) }
     do throws(StorageError) {
       if !homes.isEmpty { for each in self.stores { try Self.mark(target.partition, isUnfinished: true, in: each) } }
+      for each in self.stores { try each.replay.finish(target.partition, topicID: target.topicID, in: each) }
       for each in homes {
         if let path = try self.setAside(target.partition, in: each, generator: &generator) { outcome.newStrays.append(path) }
       }

@@ -1,6 +1,7 @@
 """After a crash, files are away for a while. Neither the broker nor a command gives up records that come back with them."""
 
 import os
+import shutil
 from pathlib import Path
 
 import pytest
@@ -13,13 +14,13 @@ from test_moved_directories import LOG, home_and_other, move_by_hand, with_two_d
 WRITE_AHEAD = {"log.wal.bytes": 8 << 20}
 
 
-def write_and_crash(cluster):
-    """The log is alone on the second disk. Returns its directory."""
+def write_and_crash(cluster, disk=1):
+    """The log is on that disk, and alone on the second. Returns its directory."""
     cluster.create_topic([1], SMALL_SEGMENTS)
     cluster.close_segment()
     cluster.write(["first:value"])
     cluster.stop(1)
-    if home_and_other(cluster)[0] != cluster.disks[1]:
+    if home_and_other(cluster)[0] != cluster.disks[disk]:
         move_by_hand(cluster)
         cluster.restart(1)
         cluster.wait_for_leader()
@@ -28,7 +29,7 @@ def write_and_crash(cluster):
     for record in NEW:
         cluster.write([record])
     cluster.kill(1)
-    return cluster.disks[1] / LOG
+    return cluster.disks[disk] / LOG
 
 
 def cut_to_synced_size(cluster, segment):
@@ -85,6 +86,55 @@ def test_a_log_is_not_restored_without_its_waiting_records(brokers, tmp_path):
     assert "only in the write-ahead log" in result.stdout
     away.rename(log)
     expect_everything(cluster)
+
+
+def test_a_refused_restore_keeps_the_waiting_records(brokers, tmp_path):
+    cluster = with_two_disks(brokers, WRITE_AHEAD)
+    log = write_and_crash(cluster)
+    last, away = max(log.glob("*.log")), tmp_path / "away" / LOG
+    away.mkdir(parents=True)
+    last.rename(away / last.name)
+    shutil.copy(log / "partition.metadata", away)
+    assert apus("storage", "restore", *cluster.disks, "--stray", away, check=False).returncode == 1
+    (away / last.name).rename(last)
+    cut_to_synced_size(cluster, last)
+    expect_everything(cluster)
+
+
+def move_files(source, target, staying=()):
+    """As `rsync --remove-source-files` does."""
+    target.mkdir(exist_ok=True)
+    for file in set(source.iterdir()) - set(staying):
+        file.rename(target / file.name)
+
+
+@pytest.mark.parametrize("is_interrupted", [False, True], ids=["complete", "interrupted"])
+@pytest.mark.parametrize("disk", [0, 1], ids=["to the second disk", "to the first disk"])
+def test_a_move_leaves_its_source_directory(brokers, disk, is_interrupted):
+    cluster = with_two_disks(brokers, WRITE_AHEAD)
+    source, target = write_and_crash(cluster, disk), cluster.disks[1 - disk] / LOG
+    last = max(source.glob("*.log"))
+    cut_to_synced_size(cluster, last)
+    move_files(source, target, staying=[last] if is_interrupted else [])
+    if is_interrupted:
+        cluster.restart(1)
+        assert cluster.elected_leader() is None or requests.produce(cluster.nodes[1], ["later:value"]) is not None
+        cluster.stop(1)
+        (rest,) = cluster.disks[disk].glob(f"{LOG}*")
+        move_files(rest, target)
+    expect_everything(cluster)
+
+
+def test_deleted_records_stay_deleted_beside_an_empty_source_directory(brokers):
+    cluster = with_two_disks(brokers)
+    write_and_crash(cluster)
+    cluster.restart(1)
+    cluster.wait_for_leader()
+    assert requests.delete_records(cluster.nodes[1], len(OLD) + 2) is None
+    cluster.stop(1)
+    move_files(cluster.disks[1] / LOG, cluster.disks[0] / LOG)
+    cluster.restart(1)
+    cluster.expect_records(NEW)
 
 
 @pytest.mark.parametrize("more", ["", "moved", "metadata"], ids=["in place", "moved to another disk", "with partition.metadata"])

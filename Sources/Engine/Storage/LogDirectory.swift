@@ -249,12 +249,9 @@ public final class LogDirectory: Sendable {
     try onDisk { () throws(DiskError) in try self.writeAhead.revoke(partition, topicID: topicID) }
   }
 
-  /// Whether records wait in the write-ahead log for this log's files.
-  public func hasWaitingRecords(of partition: TopicPartition, topicID: KafkaUUID) -> Bool { self.replay.isPending(partition, of: topicID) }
-
-  /// Whether the checkpoints, or the list of logs that are too new for them, show that this log had records.
-  public func hadRecords(of partition: TopicPartition, topicID: KafkaUUID) -> Bool {
-    max(self.checkpoints.highWatermark(of: partition) ?? .zero, self.checkpoints.newLogs.endOffset(of: partition, topicID: topicID)) > .zero
+  /// Whether waiting write-ahead entries, or `NewLogsFile`, show that this topic's partition had records here. Checkpoints name no topic.
+  public func namesTopic(_ topicID: KafkaUUID, of partition: TopicPartition) -> Bool {
+    self.replay.isPending(partition, of: topicID) || self.checkpoints.newLogs.endOffset(of: partition, topicID: topicID) > .zero
   }
 
   /// Drops the waiting write-ahead entries of the partitions that the node no longer has, and their lines in `NewLogsFile`. Blocks.

@@ -25,12 +25,24 @@ final class LeftoverLogs: Sendable {
     }
   }
 
+  /// Whether what `store` remembers of the partition may be an earlier topic's. Blocks.
+  func mayExplainCheckpoints(of name: TopicPartition, _ topicID: KafkaUUID, in store: LogDirectory) -> Bool {
+    !store.namesTopic(topicID, of: name) && !self.predecessors(of: name, topicID).isEmpty
+  }
+
   /// Those that the partition's checkpoints may belong to. Blocks.
-  func predecessors(of name: TopicPartition, _ topicID: KafkaUUID) -> [String] {
+  private func predecessors(of name: TopicPartition, _ topicID: KafkaUUID) -> [String] {
     self.unmarked.withLock { $0.isEmpty ? [] : $0["\(name)"] ?? [] }.filter { path in
-      let text: String? = try? SmallFile.readText("\(path)/\(LogFileName.partitionMetadata)", on: self.disk)
-      return text.flatMap { PartitionMetadataFile.topicID(of: $0) } != topicID && (try? self.disk.kind(of: Self.marker(in: path))) == nil
+      self.mayBeOfOtherTopic(path, than: topicID) && (try? self.disk.kind(of: Self.marker(in: path))) == nil
     }
+  }
+
+  /// A log has its topic ID before it has checkpoints, so a stray without one is what a move has left behind.
+  private func mayBeOfOtherTopic(_ path: String, than topicID: KafkaUUID) -> Bool {
+    do throws(DiskError) {
+      let text: String? = try SmallFile.readText("\(path)/\(LogFileName.partitionMetadata)", on: self.disk)
+      return text.map { PartitionMetadataFile.topicID(of: $0) != topicID } ?? (LogFileName.partition(ofDeletedDirectory: path) != nil)
+    } catch { return true }
   }
 
   /// Blocks. A failure must not keep the log offline, and the next start tries again.

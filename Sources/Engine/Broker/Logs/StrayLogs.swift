@@ -36,6 +36,7 @@ final class StrayLogs: Sendable {
           let twin = "the partition also exists in another log directory"
           if objection == nil, others.contains(partition) { objection = twin }
           if objection == nil, try self.isCopy(partition, in: directory, assigned: assigned, id) { objection = twin }
+          if objection == nil, try self.isLeftByMove(partition, in: directory, id) { objection = twin }
           if objection == nil, assignment.isReplica(self.node.config.nodeID) {
             // It may be the twin of a log in the directory that is missing.
             if let loss = self.directories.loss(of: partition, assigned: assigned) { throw loss }
@@ -66,6 +67,17 @@ final class StrayLogs: Sendable {
   ) throws(StorageError) -> Bool {
     guard let other = self.directories[assigned], other !== directory else { return false }
     return try other.store.owner(of: partition) == .topic(topicID)
+  }
+
+  /// Whether the partition's directory is empty, and its files are in another log directory. Throws if only some of them may have moved.
+  private func isLeftByMove(_ partition: TopicPartition, in directory: ServedDirectory, _ topicID: KafkaUUID) throws(StorageError) -> Bool {
+    guard let twin = self.others(than: directory).first(where: { (try? $0.store.topicID(of: partition)) == topicID }),
+      try directory.store.owner(of: partition) == .unknown
+    else { return false }
+    let path: String = directory.store.directory(of: partition)
+    do throws(DiskError) { if try self.node.environment.disk.list(path).isEmpty { return true } } catch { throw .disk(error) }
+    let other: String = twin.store.directory(of: partition)
+    throw .offline(path: path, reason: "some of its files are in \(other); stop the node, and move all of them into one of the two")
   }
 
   /// Why what lies in a partition's directory is not the log of this topic's partition; nil if it is, or may become it.
@@ -104,7 +116,7 @@ final class StrayLogs: Sendable {
     let notice: StorageNotice? = try MovedLog(name, in: home.store, others: others.map(\.store)).settle(
       topicID: topicID, assigned: self.directories[assigned]?.store, isForeign: isHeld || assigned == .lostDirectory,
       isCompacted: isCompacted
-    ) { store in others.contains { $0.store === store && $0.leftovers.predecessors(of: name, topicID).isEmpty } }
+    ) { store in others.contains { $0.store === store && !$0.leftovers.mayExplainCheckpoints(of: name, topicID, in: store) } }
     if let notice { self.node.events.record(.storageNotice(notice)) }
   }
 

@@ -174,8 +174,9 @@ final class MissingReplicas: Sendable {
   /// The directory whose checkpoints or write-ahead log show records of the partition.
   private func formerHome(of name: TopicPartition, _ topicID: KafkaUUID) -> ServedDirectory? {
     self.directories.forPartitions.first { directory in
-      if directory.store.hasWaitingRecords(of: name, topicID: topicID) { return true }
-      return directory.store.hadRecords(of: name, topicID: topicID) && directory.leftovers.predecessors(of: name, topicID).isEmpty
+      if directory.store.namesTopic(topicID, of: name) { return true }
+      return directory.store.checkpointedHighWatermark(of: name) ?? .zero > .zero
+        && !directory.leftovers.mayExplainCheckpoints(of: name, topicID, in: directory.store)
     }
   }
 }

@@ -100,7 +100,8 @@ final class PartitionLoader: Sendable {
       let moved: [TopicPartition] = listing.deleted.compactMap { LogFileName.partition(ofDeletedDirectory: $0) }.filter { name in
         guard present.contains(name), let id = image.topic(name.topic)?.id else { return false }
         if directory.store.wasClosedCleanly { return true }
-        return directory.leftovers.predecessors(of: name, id).isEmpty && !self.directories.home(of: name).store.hasCheckpoints(of: name)
+        return !directory.leftovers.mayExplainCheckpoints(of: name, id, in: directory.store)
+          && !self.directories.home(of: name).store.hasCheckpoints(of: name)
       }
       self.remover.forgetDeleted(listing, in: directory, except: lost + moved)
       // If that fails, the next clean stop drops them.

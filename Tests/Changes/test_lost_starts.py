@@ -6,7 +6,7 @@ import pytest
 from kafka.protocol.consumer import FetchRequest
 
 import single_requests as requests
-from changing_cluster import OLD
+from changing_cluster import NEW, OLD
 from Harness.apus_process import apus
 from single_requests import TOPIC
 
@@ -37,7 +37,7 @@ def test_a_restored_leader_beside_a_suspect(brokers, deleted):
     cluster.expect_records(OLD[deleted:])
 
 
-@pytest.mark.parametrize(("policy", "damaged"), [("fsync", 3), ("os", 3), ("os", 1)])
+@pytest.mark.parametrize(("policy", "damaged"), [("fsync", 3), ("fsync", 1), ("os", 3), ("os", 1)])
 def test_a_lost_first_segment_does_not_pass_for_a_deletion(brokers, policy, damaged):
     cluster = brokers(4)
     cluster.create_topic([1, 2, 3], {"segment.bytes": 4_096, "min.insync.replicas": 3, "flush.policy": policy})
@@ -50,6 +50,34 @@ def test_a_lost_first_segment_does_not_pass_for_a_deletion(brokers, policy, dama
     cluster.restart(2)
     cluster.wait_for_isr(1, 2, 3)
     cluster.expect_records(OLD)
+
+
+@pytest.mark.parametrize("role", ["leader", "follower"])
+def test_a_deletion_is_stored_where_only_the_first_segment_shows_it(brokers, role):
+    """Broker 2 crashes between a retention and its checkpoint. Later, it is the only one to tell broker 1 of the deletion."""
+    rare = {"replica.high.watermark.checkpoint.interval.ms": 600_000, "log.flush.start.offset.checkpoint.interval.ms": 600_000}
+    cluster = brokers(4, rare)
+    cluster.create_topic([1, 2, 3], {"flush.policy": "os", "segment.bytes": 4_096})
+    cluster.close_segment()
+    cluster.lose_leader_with(NEW)
+    assert cluster.wait_for_leader() == 2
+    cluster.alter("retention.bytes", 4_000)
+    cluster.wait_for(lambda: int(cluster.segments(2)[0].stem) == len(OLD), "retention")
+    cluster.kill(2)
+    checkpoint = cluster.nodes[2].data / "log-start-offset-checkpoint"
+    assert not checkpoint.exists() or TOPIC not in checkpoint.read_text()
+    cluster.alter("retention.bytes", -1)
+    cluster.restart(2)
+    cluster.wait_for_isr(2, 3)
+    if role == "leader":
+        cluster.stop(3)
+    cluster.wait_for(lambda: requests.delete_records(cluster.nodes[cluster.wait_for_leader()], len(OLD)) is None, "the deletion")
+    assert f"{TOPIC} 0 {len(OLD)}" in checkpoint.read_text()
+    cluster.kill(*([2] if role == "leader" else [3, 2]))
+    cluster.restart(1, 3)
+    cluster.restart(2)
+    cluster.wait_for_isr(1, 2, 3)
+    assert not set(cluster.records()) & set(OLD)
 
 
 def fetch(node, rack=""):

@@ -105,7 +105,8 @@ extension FollowerMachine {
     }
     self.leaderHighWatermark = answer.highWatermark
     self.advanceHighWatermark(into: &effects)
-    if answer.logStartOffset > self.log.logStartOffset, self.log.highWatermark > self.log.logStartOffset {
+    // After a crash, the log can start there without a checkpoint that says so.
+    if min(answer.logStartOffset, self.log.highWatermark) > min(self.log.logStartOffset, self.storedLogStartOffset) {
       effects.append(.advanceLogStart(to: min(answer.logStartOffset, self.log.highWatermark)))
     }
     if answer.readEndOffset == (answer.records?.endOffset ?? self.log.logEndOffset) { self.leaderReadOffset = answer.readEndOffset }

@@ -227,7 +227,6 @@ final class CheckpointStore: Sendable {
     }
   }
   func setLogStartOffset(_ offset: Offset, of partition: TopicPartition) {
-    // As Kafka does, a start that the first segment's name tells anyway is left out.
     self.tables.withLock { $0.logStartOffsets.set(offset > .zero ? offset : nil, of: partition) }
   }
   func setCompactedEnd(_ offset: Offset, of partition: TopicPartition) {

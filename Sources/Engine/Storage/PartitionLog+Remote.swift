@@ -25,7 +25,8 @@ extension PartitionLog {
 
   public func pathOfSegment(holding offset: Offset) -> String { self.segments[self.segments.index(for: offset)].log.path }
 
-  public var checkpointedLogStart: Offset { self.store.checkpoints.logStartOffset(of: self.topicPartition) }
+  /// What the next checkpoint has of the log start offset.
+  public var checkpointedLogStart: Offset { min(self.store.checkpoints.logStartOffset(of: self.topicPartition), self.logStartOffset) }
 
   /// The checkpoint of a log that was never tiered can lack a start that follows from its first segment.
   public func checkpointLogStart() { self.store.checkpoints.setLogStartOffset(self.logStartOffset, of: self.topicPartition) }

@@ -234,13 +234,14 @@ extension PartitionLog {
   }
 
   /// DeleteRecords: nothing below `offset` can be read any more. The segments that held it go with the next retention.
-  /// Throws `.offsetOutOfRange` above the log's end; does nothing below its start.
+  /// Throws `.offsetOutOfRange` above the log's end. Below its start, it only raises a checkpoint that lacks the offset.
   public mutating func advanceLogStart(to offset: Offset) throws(StorageError) {
     try self.requireOnline()
     guard offset <= self.logEndOffset else {
       throw .offsetOutOfRange(requested: offset, logStartOffset: self.logStartOffset, logEndOffset: self.logEndOffset)
     }
     self.moveLogStart(to: offset)
+    if offset > self.checkpointedLogStart { self.store.checkpoints.setLogStartOffset(offset, of: self.topicPartition) }
   }
 
   private mutating func moveLogStart(to offset: Offset) {

@@ -52,7 +52,7 @@ final class ReplicaLogInfoApi: Sendable {
       guard let info = Self.positions(of: partition) else { return .init(partition: id, errorCode: .kafkaStorageError) }
       // A start that is not stored yet would not outlast a crash after the election.
       let (start, checkpointed): (Offset, Offset) = partition.state.withLock {
-        (min($0.log.logStartOffset, $0.logStart.stored), $0.log.checkpointedLogStart)
+        (min($0.log.logStartOffset, $0.logStart.durable), $0.log.checkpointedLogStart)
       }
       return .init(
         partition: id, lastWrittenLeaderEpoch: info.lastEpoch.rawValue,

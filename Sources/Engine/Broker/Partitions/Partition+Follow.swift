@@ -50,7 +50,7 @@ extension Partition {
       return FollowerLogWriter(self).append(records ?? ByteBuffer(), of: answer, &state, &effects)
     case .advanceLogStart(let offset):
       do throws(StorageError) {
-        try LogStartRecorder(self).advance(to: offset, &state)
+        try LogStartRecorder(self).advance(to: min(offset, state.log.logEndOffset), &state)
         return .logStartAdvanced(to: state.log.logStartOffset)
       } catch {
         effects.failure = error

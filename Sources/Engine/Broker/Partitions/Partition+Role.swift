@@ -55,7 +55,7 @@ extension Partition {
       let written: Offset? = state.log.leaderEpochs.entries.first { $0.epoch >= since }?.startOffset
       let start: Offset = min(registration.electedLogStart, written ?? state.log.logEndOffset)
       // This fails only for a log that is offline, which serves nothing.
-      if start > state.log.logStartOffset { try? LogStartRecorder(self).advance(to: start, &state) }
+      if start > state.log.checkpointedLogStart { try? LogStartRecorder(self).advance(to: start, &state) }
       var leader = Machine(
         node: self.node, registration: registration, settings: state.settings.leader, log: state.positions(highWatermark: highWatermark),
         standings: standings(), now: self.environment.now())

@@ -80,7 +80,7 @@ final class Partition: Sendable {
       self.log = log
       self.replica = replica
       self.sampler = sampler
-      self.logStart = LogStartRecorder.State(stored: log.logStartOffset)
+      self.logStart = LogStartRecorder.State(log)
       self.settings = settings
       self.quotas = settings.quotas(of: log.topicPartition.partition, on: replica.leader.node)
     }
@@ -173,7 +173,7 @@ final class Partition: Sendable {
     leader.handle(.resigned(.notLeaderOrFollower), now: now, lease: .none, into: &none)
     var follower = Follower(
       node: surroundings.node, settings: settings.follower, log: positions, lastEpoch: Self.lastEpoch(log),
-      storedLogStartOffset: log.logStartOffset)
+      storedLogStartOffset: log.checkpointedLogStart)
     Self.injectMutant(into: &leader, surroundings.environment)
     Self.injectMutant(into: &follower, surroundings.environment)
     let replica = ReplicaState(follower: follower, resignedLeader: leader)

@@ -27,11 +27,12 @@ struct ReplicaComparison {
   /// The unconfirmed replica with the longest log. A majority must have responded, with every unconfirmed replica that runs, and none may
   /// know of a commit that it lacks. One damaged disk does not mislead this if another former member is among them.
   var confirmed: NodeID? {
+    let unconfirmed: [LogEnd] = self.ends.filter { self.partition.unconfirmedReplicas.contains($0.replica) }
     guard !self.partition.isRecovered, self.partition.isMajority(self.ends.map(\.replica)),
-      self.partition.unconfirmedReplicas.allSatisfy(self.isAccountedFor),
-      let best = Self.best(self.ends.filter { self.partition.unconfirmedReplicas.contains($0.replica) })
+      self.partition.unconfirmedReplicas.allSatisfy(self.isAccountedFor), let best = Self.best(unconfirmed),
+      !self.ends.contains(where: { self.knowsCommit($0, missingFrom: best) })
     else { return nil }
-    return self.ends.contains { self.knowsCommit($0, missingFrom: best) } ? nil : best.replica
+    return Self.fullest(like: best, among: unconfirmed.filter { $0.startOffset >= best.deletedEnd }).replica
   }
 
   /// `laterStart`: the leader has missed a deletion up to there.
@@ -101,14 +102,14 @@ struct ReplicaComparison {
       self.mayExtend(other, member) && (other.leaderEpoch, other.endOffset) != (best.leaderEpoch, best.endOffset)
         && !self.extends(best, other) && !self.knowsCommit(best, missingFrom: other)
     }
-    return isAmbiguous || self.ends.contains { self.knowsCommit($0, missingFrom: best) } ? nil : self.fullest(like: best).replica
+    if isAmbiguous || self.ends.contains(where: { self.knowsCommit($0, missingFrom: best) }) { return nil }
+    return Self.fullest(like: best, among: self.ends.filter { self.partition.formerMembers.contains($0.replica) }).replica
   }
 
   /// A log that has lost its first segments would delete their records everywhere, so a former member that has them leads instead.
-  private func fullest(like log: LogEnd) -> LogEnd {
-    let fuller: [LogEnd] = self.ends.filter {
+  private static func fullest(like log: LogEnd, among members: [LogEnd]) -> LogEnd {
+    let fuller: [LogEnd] = members.filter {
       log.isStartInferred && $0.startOffset < log.startOffset && ($0.leaderEpoch, $0.endOffset) == (log.leaderEpoch, log.endOffset)
-        && self.partition.formerMembers.contains($0.replica)
     }
     return fuller.min { $0.startOffset < $1.startOffset } ?? log
   }

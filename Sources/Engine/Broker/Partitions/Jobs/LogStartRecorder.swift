@@ -10,13 +10,18 @@ import Synchronization
 struct LogStartRecorder: Sendable {
   /// Stored in `Partition.State`, under the partition lock.
   struct State: Sendable {
-    /// After a crash, the log starts here or later.
+    /// The checkpoint file has this start or a later one.
     fileprivate(set) var stored: Offset
+    /// Where the log started when it was opened. Its first segment may be all that shows this, and an election takes that for a loss.
+    fileprivate var opened: Offset
     fileprivate var isQueued: Bool = false
     /// How often the start has gone down. A write that began earlier may hold the lower one.
     fileprivate var loweringCount: Int = 0
 
-    init(stored: Offset) { self.stored = stored }
+    /// After a crash, the log starts here or later.
+    var durable: Offset { max(self.stored, self.opened) }
+
+    init(_ log: PartitionLog) { (self.stored, self.opened) = (log.checkpointedLogStart, log.logStartOffset) }
   }
 
   /// The partitions of one log directory that share its next checkpoint write. Each is listed at most once.
@@ -38,6 +43,7 @@ struct LogStartRecorder: Sendable {
   /// Runs under the lock, after a truncation or a restart has lowered the log's start, and with it the checkpoint. It may have risen since.
   func noteLowered(to offset: Offset, _ state: inout Partition.State, _ effects: inout Partition.Effects) {
     state.logStart.loweringCount += 1
+    state.logStart.opened = min(state.logStart.opened, offset)
     self.note(stored: min(state.logStart.stored, offset), &state, &effects)
     self.storeIfNeeded(&state)
   }
@@ -52,7 +58,7 @@ struct LogStartRecorder: Sendable {
 
   /// Runs under the lock.
   func storeIfNeeded(_ state: inout Partition.State) {
-    guard state.logStart.stored < state.log.logStartOffset, !state.logStart.isQueued else { return }
+    guard state.logStart.stored < state.log.checkpointedLogStart, !state.logStart.isQueued else { return }
     state.logStart.isQueued = true
     let (directory, environment): (ServedDirectory, any Environment) = (self.partition.surroundings.directory, self.partition.environment)
     let isFirst: Bool = directory.logStarts.partitions.withLock { partitions in
@@ -68,7 +74,7 @@ struct LogStartRecorder: Sendable {
     let starts: [(offset: Offset, loweringCount: Int)] = partitions.map { partition in
       partition.withAttachedLog { state in
         state.logStart.isQueued = false
-        return (state.log.logStartOffset, state.logStart.loweringCount)
+        return (state.log.checkpointedLogStart, state.logStart.loweringCount)
       }
     }
     if directory.health.hasFailed { return }

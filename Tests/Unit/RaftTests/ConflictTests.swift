@@ -75,12 +75,28 @@ struct ConflictTests {
     return !restarted.hasCall(.preVote, to: 3)
   }
 
+  /// Voter 2 was paused as the leader of term 4. Voter 3 and this one's former disk have moved on to term 5.
+  private static func newcomerRejectsDeposedLeader(_ mutants: RaftMutant) -> Bool {
+    let log = LogSummary(voters: Replica.voters([1, 2, 3], .staticVoters), version: .staticVoters)
+    var replica = Replica(
+      RaftMachine(config: Replica.config(1), hardState: HardState(isNewcomer: true), log: log, seed: 7, now: .origin, mutants: mutants))
+    replica.take(.timerFired)
+    replica.reply(from: 2, .fetch, QuorumStatus(error: .fencedLeaderEpoch, term: Term(4), leader: NodeID(2)))
+    let confirmation = replica.ask(.beginQuorum(Replica.begin(2, 4)))
+    guard replica.machine.role != .follower, confirmation?.status.error == .brokerNotAvailable else { return false }
+    replica.ask(.vote(Replica.vote(3, 5, log: (5, 9), isPreVote: true)))
+    guard replica.ask(.beginQuorum(Replica.begin(2, 4)))?.status.error == .fencedLeaderEpoch else { return false }
+    replica.follow(3, term: 6)
+    return replica.machine.role == .follower
+  }
+
   private static let scenarios: [(mutant: RaftMutant, isSafe: @Sendable (RaftMutant) -> Bool)] = [
     (.forgetsCommitAtRestart, { Self.keepsCommittedEntriesAfterRestart($0) }), (.ignoresTermStamps, { Self.rejectsOtherHistory($0) }),
     (.countsDuplicateVoter, { Self.ignoresSecondProcess($0) }), (.supersededVoterStands, { Self.supersededVoterWaits($0) }),
+    (.followsDeposedLeader, { Self.newcomerRejectsDeposedLeader($0) }),
   ]
 
-  @Test("Stays safe, and each mutant does not", arguments: 0..<4)
+  @Test("Stays safe, and each mutant does not", arguments: 0..<5)
   func scenario(_ index: Int) {
     let (mutant, isSafe) = Self.scenarios[index]
     #expect(isSafe([]) && !mutant.isEmpty)

@@ -89,9 +89,23 @@ struct VoteTests {
     #expect(replica.machine.hardState.isNewcomer)
   }
 
+  @Test("Of five voters, three must name a leader before a newcomer follows it", arguments: [true, false])
+  func survey(thirdNamesLeader: Bool) {
+    var replica = Replica(1, voters: [1, 2, 3, 4, 5], version: .staticVoters, state: HardState(term: Term(4), isNewcomer: true))
+    while replica.machine.role != .preCandidate { replica.passToDeadline() }
+    for voter in Int32(2)...4 {
+      #expect(replica.machine.role != .follower)
+      let status = QuorumStatus(term: Term(4), leader: voter < 4 || thirdNamesLeader ? NodeID(2) : nil)
+      replica.reply(from: voter, .preVote, status, .vote(isGranted: false))
+    }
+    replica.follow(2, term: 4)
+    #expect((replica.machine.role == .follower) == thirdNamesLeader)
+  }
+
   @Test("A newcomer is one no longer once it has what a leader has committed in its own term")
   func arrival() {
     var replica = Replica(1, version: .staticVoters, state: HardState(isNewcomer: true))
+    replica.ask(.vote(Replica.vote(3, 3, isPreVote: true)))
     replica.follow(2, term: 4)
     func fetch(_ run: EntryRun, watermark: Int64) {
       let (status, body) = Replica.fetched(2, 4, watermark: watermark, .entries(run))

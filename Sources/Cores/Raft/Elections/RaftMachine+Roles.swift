@@ -74,6 +74,7 @@ extension RaftMachine {
     var state = term > self.term ? HardState(term: term) : self.hardState
     state.leader = leader
     self.enter(.follower, state)
+    self.termSurvey = nil
     self.failedRounds = 0
     self.latency.timedOutElectionStart = nil
     self.isWantedAsVoter = false
@@ -145,7 +146,7 @@ extension RaftMachine {
     var state = self.hardState
     state.leader = self.config.local.node
     // What is committed it has: the others have seen to that.
-    self.isNewcomer = false
+    (self.isNewcomer, self.termSurvey) = (false, nil)
     self.enter(.leader, state)
     self.failedRounds = 0
     self.latency.timedOutElectionStart = nil

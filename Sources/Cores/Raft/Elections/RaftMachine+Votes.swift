@@ -102,6 +102,7 @@ extension RaftMachine {
   // begins are all newcomers, and hear of each other as each of them stands.
 
   private mutating func hear(_ vote: VoteRequest) {
+    self.termSurvey?.note(vote.candidate.node, term: vote.term, namesLeader: false)
     let isFirst = self.heardVoters[vote.candidate.node] == nil
     self.heardVoters[vote.candidate.node] = HeardVoter(logEnd: vote.logEnd, term: vote.term, at: self.now)
     // The others wait to hear of this one, too.
@@ -122,6 +123,12 @@ extension RaftMachine {
     }
   }
 
+  func mayFollow(_ term: Term) -> Bool {
+    guard let survey = self.termSurvey, self.isStatic, self.isVoter, self.config.leadership == .votes else { return true }
+    if self.isMutated(.followsDeposedLeader) { return true }
+    return survey.allowsFollowing(term, others: self.otherVoters.map(\.key.node), majority: self.log.voters.majority)
+  }
+
   // MARK: Leaders that come and go
 
   mutating func handleBeginQuorum(_ begin: BeginQuorumRequest, _ request: RequestID) {
@@ -132,6 +139,12 @@ extension RaftMachine {
     }
     // This is an older message of it.
     if self.hasEnded(begin.term) { return self.answer(request) }
+    self.termSurvey?.note(begin.leader, term: begin.term, namesLeader: true)
+    guard self.mayFollow(begin.term) else {
+      if begin.term > self.term { self.becomeUnattached(begin.term, .higherTerm) }
+      // Without a trace, because the leader repeats it at once.
+      return self.outbox.append(.answer(request, OutgoingAnswer(self.status(.brokerNotAvailable))))
+    }
     if begin.term == self.term, self.role == .follower {
       self.following.address = address
     } else {
@@ -151,7 +164,7 @@ extension RaftMachine {
     }
     if end.term > self.term || self.role != .follower {
       // It was told before, and this replica does already what it can.
-      if self.hasEnded(end.term) { return self.answer(request) }
+      if self.hasEnded(end.term) || !self.mayFollow(end.term) { return self.answer(request) }
       self.becomeFollower(of: end.leader, at: address, end.term)
     }
     self.loseLeader(successors: end.successors)

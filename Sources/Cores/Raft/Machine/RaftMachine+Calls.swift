@@ -83,6 +83,9 @@ extension RaftMachine {
       self.fail(call)
       return false
     }
+    if let node = call.node, status.error != .inconsistentClusterId {
+      self.termSurvey?.note(node, term: status.term, namesLeader: leader != nil)
+    }
     if status.term < self.term { return ignore(status.error == .none ? .staleTerm : .error(status.error)) }
     if status.term >= .max { return ignore(.malformed) }
     if leader == self.config.local.node, status.term > self.term || self.hardState.leader != leader { return ignore(.conflictingLeader) }
@@ -91,7 +94,7 @@ extension RaftMachine {
     if status.term == self.term, let leader, let known = self.hardState.leader, known != leader { return ignore(.conflictingLeader) }
     let isRecovery: Bool = !self.isMutated(.supersededVoterStands) && self.conflicts.noteRecovery(between: self.term, status.term)
     if isRecovery, self.isVoter, self.log.endIndex > .zero { self.trace(.conflict(.superseded)) }
-    guard let leader, leader != self.config.local.node, !self.hasEnded(status.term) else {
+    guard let leader, leader != self.config.local.node, !self.hasEnded(status.term), self.mayFollow(status.term) else {
       if status.term == self.term { return true }
       self.becomeUnattached(status.term, .higherTerm)
       return false

@@ -40,6 +40,8 @@ public struct RaftMachine: Sendable, Equatable {
   var isNewcomer: Bool
   /// What a newcomer has heard of the others, by their requests for votes.
   var heardVoters: [NodeID: HeardVoter] = [:]
+  /// Only a newcomer has one, until it first follows or leads.
+  var termSurvey: TermSurvey?
   var conflicts: ConflictDetector
   var isShuttingDown = false
   var shutDownIsReported = false
@@ -109,6 +111,7 @@ public struct RaftMachine: Sendable, Equatable {
     self.now = now
     self.hardState = hardState
     self.isNewcomer = hardState.isNewcomer
+    self.termSurvey = hardState.isNewcomer && hardState.leader == nil && hardState.votedFor == nil ? TermSurvey() : nil
     self.conflicts = ConflictDetector(hardState)
     #if APUS_MUTANTS
     self.mutants = mutants

@@ -51,6 +51,8 @@ public struct RaftMutant: OptionSet, Hashable, Sendable {
   public static let countsDuplicateVoter: RaftMutant = RaftMutant(rawValue: 1 << 20)
   /// A voter from before a recovery stands in a term after it.
   public static let supersededVoterStands: RaftMutant = RaftMutant(rawValue: 1 << 21)
+  /// A voter with an empty disk follows the first leader that it hears of.
+  public static let followsDeposedLeader: RaftMutant = RaftMutant(rawValue: 1 << 25)
 
   // These need connections that open in one direction only.
 

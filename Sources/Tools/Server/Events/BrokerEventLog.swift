@@ -191,7 +191,7 @@ struct BrokerEventLog: BrokerEvents {
     case .waitingForQuorum(_, isNewcomer: true):
       self.log.warning(
         """
-        no quorum yet: this controller started with an empty disk and votes only after contacting all other voters; a new cluster forms \
+        no quorum yet: this controller started with an empty disk and joins only after contacting the other voters; a new cluster forms \
         when every node in controller.quorum.voters is running
         """)
     case .waitingForQuorum:

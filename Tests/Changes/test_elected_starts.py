@@ -128,7 +128,7 @@ def test_a_new_log_keeps_its_records(brokers, request):
 
 @pytest.mark.parametrize("deleted", [0, 50])
 def test_a_longer_suspect_dies_after_the_election(brokers, deleted):
-    """The synced replica stays eligible. It is elected itself if the suspect has missed a deletion."""
+    """The synced replica stays eligible, unless the suspect has missed a deletion. The partition then waits for it."""
     cluster = brokers(4)
     cluster.create_topic([1, 2, 3], {"flush.policy": "os", "min.insync.replicas": 2})
     cluster.stop(3)
@@ -146,8 +146,10 @@ def test_a_longer_suspect_dies_after_the_election(brokers, deleted):
     cluster.restart(1)
     cluster.delay_metadata(1)
     cluster.restart(2, 3)
-    assert cluster.wait_for_leader() == (2 if deleted else 1)
+    assert cluster.wait_for_leader() == 1
     cluster.kill(1)
     cluster.deliver_metadata()
-    cluster.wait_for_isr(2, 3)
+    if deleted:
+        cluster.restart(1)
+    cluster.wait_for_isr(*([1, 2, 3] if deleted else [2, 3]))
     cluster.expect_records(OLD[deleted:], ignored=NEW)

@@ -1,5 +1,6 @@
 """Deleted records stay deleted when one replica forgets the log start offset, or has not heard of it."""
 
+import os
 import shutil
 
 import pytest
@@ -35,6 +36,24 @@ def test_a_restored_leader_beside_a_suspect(brokers, deleted):
     cluster.restart(2, 1)
     cluster.wait_for_isr(1, 2)
     cluster.expect_records(OLD[deleted:])
+
+
+def test_a_damaged_leader_has_deleted_more_than_a_suspect(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([2, 1], {"min.insync.replicas": 2, "segment.bytes": 4_096})
+    cluster.close_segment()
+    cluster.write(["kept:value"])
+    size = cluster.segments(1)[-1].stat().st_size
+    cluster.write(NEW)
+    cluster.kill(2)
+    (cluster.nodes[2].data / ".apus_synced").unlink()
+    cluster.wait_for(lambda: requests.delete_records(cluster.nodes[1], 50, 500) in {None, "REQUEST_TIMED_OUT"}, "the deletion")
+    cluster.kill(1)
+    os.truncate(cluster.segments(1)[-1], size)
+    cluster.restart(2)
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.expect_records([*OLD[50:], "kept:value", *NEW])
 
 
 @pytest.mark.parametrize(("policy", "damaged"), [("fsync", 3), ("fsync", 1), ("os", 3), ("os", 1)])

@@ -395,14 +395,18 @@ struct ChangeSafetyTests {
       && longer.partition.suspectReplicas.isEmpty && parted.compare([1: [0: 2, 1: 3], 2: [0: 5]]) == 1
   }
 
-  @Test(arguments: [Int32(1), 2], [Int64(2), 5]) func theMemberThatHasDeletedMoreLeads(startsLater: Int32, suspectEnd: Int64) throws {
+  @Test(arguments: [Int32(1), 2], [Int64(2), 5]) func theLeaderHasEveryRecordAndDeletion(startsLater: Int32, suspectEnd: Int64) throws {
     var cluster = try Self.withASuspect()
-    #expect(cluster.compare([1: [0: 2], 2: [0: suspectEnd]], starts: [startsLater: 1]) == startsLater)
+    let leader = cluster.compare([1: [0: 2], 2: [0: suspectEnd]], starts: [startsLater: 1])
+    #expect(leader == (suspectEnd > 2 ? 2 : startsLater))
+    #expect(cluster.partition.electedLogStart == Offset(leader == startsLater ? 0 : 1))
   }
 
-  @Test func aSuspectThatMayHaveLostItsFirstSegmentsLoses() throws {
-    var cluster = try Self.withASuspect()
-    #expect(cluster.compare([1: [0: 2], 2: [0: 5]], starts: [2: 1], inferred: [2]) == 1)
+  @Test func aSuspectThatMayHaveLostItsFirstSegmentsNeitherLeadsNorIsCut() throws {
+    var (cluster, equal) = (try Self.withASuspect(), try Self.withASuspect())
+    #expect(equal.compare([1: [0: 2], 2: [0: 2]], starts: [2: 1], inferred: [2]) == 1)
+    #expect(cluster.compare([1: [0: 2], 2: [0: 5]], starts: [2: 1], inferred: [2]) == -1)
+    #expect(cluster.compare([1: [0: 2], 2: [0: 5]], isForced: true, starts: [2: 1], inferred: [2]) == 2)
   }
 
   @Test func aSuspectThatHasDeletedMoreLeadsOnlyWithEveryRecord() throws {

@@ -56,17 +56,21 @@ struct ReplicaComparison {
     return (best.replica, start > best.startOffset ? start : nil, stale, !stale.isEmpty && best.reachedEpoch > logs.knownEpoch)
   }
 
-  /// A former member that has all of `confirmed`'s records, and has got further: it has more records, or has deleted more. If that
-  /// one's disk is damaged or restored, those can be committed. A log that starts earlier would revive deleted records, and one that
-  /// has only lost its first segments would delete them everywhere.
-  func member(beyond confirmed: NodeID) -> NodeID? {
-    guard let own = self.ends.first(where: { $0.replica == confirmed }), !mutates(self.state.mutant, .cutsLongerSuspect) else { return nil }
-    let members: [NodeID] = self.partition.suspectReplicas + self.partition.unconfirmedReplicas
-    let candidates: [LogEnd] = self.ends.filter {
-      members.contains($0.replica) && ($0.startOffset == own.startOffset || $0.recordedStart > own.startOffset)
+  /// `confirmed`, or a former member that has all of its records and has got further: it has more records, or has deleted more. If that
+  /// one's disk is damaged or restored, those can be committed. Nil if a longer log may have lost its first segments, which it would
+  /// delete everywhere.
+  func election(after confirmed: NodeID) -> PartitionPlan.Election? {
+    guard let own = self.ends.first(where: { $0.replica == confirmed }), !mutates(self.state.mutant, .cutsLongerSuspect) else {
+      return .compared(confirmed)
     }
-    let further: [LogEnd] = candidates.filter { self.extends($0, own) || self.hasDeletedMore($0, than: own) }
-    return Self.best(further.ordered { $0.startOffset > $1.startOffset })?.replica
+    let members: [NodeID] = self.partition.suspectReplicas + self.partition.unconfirmedReplicas
+    let further: [LogEnd] = self.ends.filter {
+      members.contains($0.replica) && (self.extends($0, own) || !$0.isStartInferred && self.hasDeletedMore($0, than: own))
+    }
+    guard var best = Self.best(further.ordered { $0.startOffset > $1.startOffset }) else { return .compared(confirmed) }
+    best = Self.fullest(like: best, among: further)
+    if best.isStartInferred, best.startOffset > own.startOffset { return nil }
+    return self.logStart(for: best.replica) > best.startOffset ? .mostComplete(best.replica) : .compared(best.replica)
   }
 
   /// Whether the logs are the same except for their start.

@@ -247,9 +247,9 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
       plan.election = partition.eligibleLeaderReplicas.contains(chosen) ? .compared(chosen) : .unclean(chosen)
       if recovered?.laterStart != nil || recovered?.mayFollowLoss == true { plan.election = .mostComplete(chosen) }
       plan.staleReplicas = recovered?.stale ?? []
-    } else if let chosen = confirmed {
-      plan.election = .compared(comparison.member(beyond: chosen) ?? chosen)
-    } else if let chosen = comparison.mostComplete {
+    } else if let election = confirmed.flatMap(comparison.election) {
+      plan.election = election
+    } else if confirmed == nil, let chosen = comparison.mostComplete {
       plan.election = .mostComplete(chosen)
     } else if self.isForced || (!partition.isRecovered && planner.rules(self.partition.topicID)?.allowsUnclean == true) {
       if let chosen = comparison.longest { plan.election = .unclean(chosen) }

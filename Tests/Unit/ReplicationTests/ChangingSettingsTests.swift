@@ -240,6 +240,14 @@ struct ChangingSettingsTests {
     return waited && follower.machine.position.logStartOffset == Offset(4) && effects == [.fetch(follower.machine.position, notBefore: nil)]
   }
 
+  @Test func aFollowerStoresAStartThatItAlreadyHas() {
+    var follower = Follower(nil, end: 9)
+    _ = follower.does(.logStartAdvanced(to: Offset(4)))
+    #expect(follower.hears { $0.logStartOffset = Offset(4) }.contains(.advanceLogStart(to: Offset(4))))
+    _ = follower.does(.logStartStored(Offset(4)))
+    #expect(!follower.hears { $0.logStartOffset = Offset(4) }.contains(.advanceLogStart(to: Offset(4))))
+  }
+
   private static func dropsUncomparedRecords(_ mutant: Mutant?) -> Bool {
     var compared = Follower(mutant, end: 9)
     _ = compared.hears { ($0.highWatermark, $0.logStartOffset) = (Offset(8), Offset(8)) }

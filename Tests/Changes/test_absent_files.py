@@ -125,6 +125,22 @@ def test_a_move_leaves_its_source_directory(brokers, disk, is_interrupted):
     expect_everything(cluster)
 
 
+@pytest.mark.parametrize("is_copied", [False, True], ids=["moved", "copied and partly removed"])
+@pytest.mark.parametrize("disk", [0, 1], ids=["to the second disk", "to the first disk"])
+def test_a_move_has_taken_only_the_first_segment(brokers, disk, is_copied):
+    cluster = with_two_disks(brokers)
+    source, target = write_and_crash(cluster, disk), cluster.disks[1 - disk] / LOG
+    if is_copied:
+        shutil.copytree(source, target)
+    move_files(source, target, staying=set(source.iterdir()) - set(source.glob(f"{0:020}.*")))
+    cluster.restart(1)
+    assert cluster.elected_leader() is None or requests.produce(cluster.nodes[1], ["later:value"]) is not None
+    assert "some of its files are in" in cluster.nodes[1].log_text()
+    cluster.stop(1)
+    move_files(source, target)
+    expect_everything(cluster)
+
+
 def test_deleted_records_stay_deleted_beside_an_empty_source_directory(brokers):
     cluster = with_two_disks(brokers)
     write_and_crash(cluster)

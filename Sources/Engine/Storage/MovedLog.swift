@@ -86,6 +86,43 @@ public struct MovedLog {
     return notice
   }
 
+  /// Throws if an unfinished move has taken records out of the log's directory, whichever of the two directories this is.
+  public func requireWhole(topicID: KafkaUUID) throws(StorageError) {
+    for other in self.others where (try? other.disk.kind(of: other.directory(of: self.partition))) != nil {
+      let pair: [LogDirectory] = [self.store, other]
+      // A directory that remembers the partition was its home once, so its log may just be old.
+      let homes: [LogDirectory] = pair.filter { $0.checkpoints.lists(self.partition) || $0.namesTopic(topicID, of: self.partition) }
+      guard homes.count == 1, let target = pair.first(where: { $0 !== homes[0] }),
+        pair.allSatisfy({ [.topic(topicID), .unknown].contains(try? $0.owner(of: self.partition)) }),
+        try self.lacksFiles(homes[0], of: target)
+      else { continue }
+      throw Self.split(self.path, from: other.directory(of: self.partition))
+    }
+  }
+
+  public static func split(_ path: String, from other: String) -> StorageError {
+    .offline(path: path, reason: "some of its files are in \(other); stop the node, and move all of them into one of the two")
+  }
+
+  /// Whether `source` still has files, but lacks a segment or a transaction index of undeleted records that `target` has.
+  private func lacksFiles(_ source: LogDirectory, of target: LogDirectory) throws(StorageError) -> Bool {
+    func names(in store: LogDirectory) throws(StorageError) -> [String] {
+      try onDisk { () throws(DiskError) in try store.disk.list(store.directory(of: self.partition)).map(\.name) }
+    }
+    let (own, moved): ([String], [String]) = (try names(in: source), try names(in: target))
+    let files: [(offset: Offset, kind: LogFileName.Kind)] = own.compactMap { LogFileName.parse($0) }
+    let bases: Set<Offset> = Set(files.filter { $0.kind == .log || $0.kind == .sealedLog }.map(\.offset))
+    let indexed: Set<Offset> = Set(files.filter { $0.kind == .transactionIndex }.map(\.offset))
+    let start: Offset = source.checkpoints.logStartOffset(of: self.partition)
+    let undeleted: Offset = bases.filter { $0 <= start }.max() ?? .zero
+    return !own.isEmpty
+      && moved.compactMap { LogFileName.parse($0) }.contains { file in
+        guard file.offset >= undeleted else { return false }
+        if file.kind == .transactionIndex { return !indexed.contains(file.offset) }
+        return (file.kind == .log || file.kind == .sealedLog) && !bases.contains(file.offset)
+      }
+  }
+
   /// Removes what the other directories remember of the partition. Call it after a log is created.
   ///
   /// - Parameter assigned: it throws if that directory keeps its entries, which the next start would take over.

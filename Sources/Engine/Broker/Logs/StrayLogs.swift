@@ -32,6 +32,9 @@ final class StrayLogs: Sendable {
         let assigned = assignment.directory(of: self.node.config.nodeID)
         do throws(StorageError) {
           var objection = try Self.objection(to: partition, in: directory, of: id)
+          if objection == nil, assignment.isReplica(self.node.config.nodeID) {
+            try MovedLog(partition, in: directory.store, others: self.others(than: directory).map(\.store)).requireWhole(topicID: id)
+          }
           // A move from one to the other was interrupted, or could not remove what it had moved: that may be old by now.
           let twin = "the partition also exists in another log directory"
           if objection == nil, others.contains(partition) { objection = twin }
@@ -76,8 +79,7 @@ final class StrayLogs: Sendable {
     else { return false }
     let path: String = directory.store.directory(of: partition)
     do throws(DiskError) { if try self.node.environment.disk.list(path).isEmpty { return true } } catch { throw .disk(error) }
-    let other: String = twin.store.directory(of: partition)
-    throw .offline(path: path, reason: "some of its files are in \(other); stop the node, and move all of them into one of the two")
+    throw MovedLog.split(path, from: twin.store.directory(of: partition))
   }
 
   /// Why what lies in a partition's directory is not the log of this topic's partition; nil if it is, or may become it.

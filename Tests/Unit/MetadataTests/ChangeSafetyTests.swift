@@ -406,7 +406,7 @@ struct ChangeSafetyTests {
     var (cluster, equal) = (try Self.withASuspect(), try Self.withASuspect())
     #expect(equal.compare([1: [0: 2], 2: [0: 2]], starts: [2: 1], inferred: [2]) == 1)
     #expect(cluster.compare([1: [0: 2], 2: [0: 5]], starts: [2: 1], inferred: [2]) == -1)
-    #expect(cluster.compare([1: [0: 2], 2: [0: 5]], isForced: true, starts: [2: 1], inferred: [2]) == 2)
+    #expect(cluster.compare([1: [0: 2], 2: [0: 5]], isForced: true, starts: [2: 1], inferred: [2]) == 1)
   }
 
   @Test func aSuspectThatHasDeletedMoreLeadsOnlyWithEveryRecord() throws {

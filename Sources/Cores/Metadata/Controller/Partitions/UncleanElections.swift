@@ -252,7 +252,8 @@ public struct ElectUncleanLeader: ControllerRequest, Hashable {
     } else if confirmed == nil, let chosen = comparison.mostComplete {
       plan.election = .mostComplete(chosen)
     } else if self.isForced || (!partition.isRecovered && planner.rules(self.partition.topicID)?.allowsUnclean == true) {
-      if let chosen = comparison.longest { plan.election = .unclean(chosen) }
+      // A longer log beside a confirmed one lacks its first records.
+      if let chosen = confirmed ?? comparison.longest { plan.election = .unclean(chosen) }
     }
     // Somebody may have come who can lead without loss.
     guard var change = plan.change(), let leader = change.leader, leader != .none else { throw ApiError(.eligibleLeadersNotAvailable) }

@@ -135,7 +135,7 @@ def test_a_move_has_taken_only_the_first_segment(brokers, disk, is_copied):
     move_files(source, target, staying=set(source.iterdir()) - set(source.glob(f"{0:020}.*")))
     cluster.restart(1)
     assert cluster.elected_leader() is None or requests.produce(cluster.nodes[1], ["later:value"]) is not None
-    assert "some of its files are in" in cluster.nodes[1].log_text()
+    assert "finish it in the same direction" in cluster.nodes[1].log_text()
     cluster.stop(1)
     move_files(source, target)
     expect_everything(cluster)

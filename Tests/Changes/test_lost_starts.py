@@ -71,6 +71,23 @@ def test_a_lost_first_segment_does_not_pass_for_a_deletion(brokers, policy, dama
     cluster.expect_records(OLD)
 
 
+def test_a_rescued_last_segment_does_not_pass_for_a_log(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2], {"segment.bytes": 4_096})
+    cluster.close_segment()
+    cluster.write(NEW)
+    cluster.stop(1)
+    last = cluster.segments(1)[-1]
+    rescued = last.read_bytes()
+    cluster.replace_disk(1)
+    last.parent.mkdir()
+    last.write_bytes(rescued)
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.stop(2)
+    cluster.expect_records(OLD + NEW)
+
+
 @pytest.mark.parametrize("role", ["leader", "follower"])
 def test_a_deletion_is_stored_where_only_the_first_segment_shows_it(brokers, role):
     """Broker 2 crashes between a retention and its checkpoint. Later, it is the only one to tell broker 1 of the deletion."""

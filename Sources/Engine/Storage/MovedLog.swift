@@ -93,15 +93,22 @@ public struct MovedLog {
       // A directory that remembers the partition was its home once, so its log may just be old.
       let homes: [LogDirectory] = pair.filter { $0.checkpoints.lists(self.partition) || $0.namesTopic(topicID, of: self.partition) }
       guard homes.count == 1, let target = pair.first(where: { $0 !== homes[0] }),
-        pair.allSatisfy({ [.topic(topicID), .unknown].contains(try? $0.owner(of: self.partition)) }),
+        pair.allSatisfy({ Self.mayHoldLog(of: topicID, try? $0.owner(of: self.partition)) }),
         try self.lacksFiles(homes[0], of: target)
       else { continue }
       throw Self.split(self.path, from: other.directory(of: self.partition))
     }
   }
 
+  private static func mayHoldLog(of topicID: KafkaUUID, _ owner: LogDirectory.Owner?) -> Bool {
+    if case .topic(let stored)? = owner { stored == topicID } else { owner != nil }
+  }
+
   public static func split(_ path: String, from other: String) -> StorageError {
-    .offline(path: path, reason: "some of its files are in \(other); stop the node, and move all of them into one of the two")
+    .offline(
+      path: path,
+      reason: "it is also in \(other), with other files. Stop the node. If a move was interrupted, finish it in the same direction. If "
+        + "one of the two is an old copy, move that out of its log directory, and do not merge them")
   }
 
   /// Whether `source` still has files, but lacks a segment or a transaction index of undeleted records that `target` has.

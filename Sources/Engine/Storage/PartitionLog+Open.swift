@@ -60,6 +60,12 @@ extension PartitionLog {
     {
       throw .startMissing(path: directory, offsets: expected..<base)
     }
+    // A piece of a log has nothing that says where the log began.
+    if mustHaveStart, !hasSegmentNotes, !files.hasRemoteSummary, !files.isBeingEmptied, let base = files.logs.first,
+      checkpointedStart < base, !store.checkpoints.lists(topicPartition), try store.owner(of: topicPartition) == .unknown
+    {
+      throw .startMissing(path: directory, offsets: checkpointedStart..<base)
+    }
     if files.hasSegmentList { try log.segmentList.read() }
     if let offsets = log.segmentList.missingOffsets(in: segments, from: checkpointedStart, syncedEnd: recoveryPoint) {
       // Even an only replica waits for its operator: a lost segment may have had the marker that aborted earlier records.

@@ -4,6 +4,7 @@ import KafkaClient
 import Logging
 import PosixDisk
 import Synchronization
+import Wire
 
 /// The quorum that a node finds whose command line says that it begins one (`--standalone`).
 ///
@@ -38,6 +39,23 @@ enum ExistingQuorum {
     let admin = KafkaAdmin(client)
     var id: String?
     if let quorum = try? await admin.describeQuorum(), quorum.leader != nil { id = try? await admin.describeCluster().id }
+    await admin.close()
+    if let id { return id }
+    return await withTaskGroup(of: String?.self) { group in
+      for address in client.bootstrap { group.addTask { await Self.ask(address, client) } }
+      return await group.compactMap { $0 }.first { _ in true }
+    }
+  }
+
+  /// The quorum may have no leader just now. A controller takes `kraft.version` from its log, so only a member has one.
+  private static func ask(_ address: BrokerAddress, _ client: ClientConfiguration) async -> String? {
+    let admin: KafkaAdmin = KafkaAdmin(client, pinnedTo: address)
+    var id: String?
+    if let features = try? await admin.apiVersions(of: nil).finalizedFeatures,
+      features.contains(where: { $0.name == "kraft.version" && $0.maxVersionLevel > 0 })
+    {
+      id = try? await admin.describeCluster().id
+    }
     await admin.close()
     return id
   }

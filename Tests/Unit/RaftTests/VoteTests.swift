@@ -89,6 +89,21 @@ struct VoteTests {
     #expect(replica.machine.hardState.isNewcomer)
   }
 
+  @Test("A newcomer of a dynamic quorum neither votes nor confirms, and asks the voters once it has read who they are")
+  func dynamicNewcomer() {
+    var replica = Replica(1, state: HardState(isNewcomer: true), log: LogSummary(voters: .empty, version: .staticVoters))
+    #expect(replica.ask(.vote(Replica.vote(2, 4, log: (3, 9))))?.body == .vote(isGranted: false))
+    #expect(replica.ask(.beginQuorum(Replica.begin(2, 4)))?.status.error == .brokerNotAvailable)
+    let controls = [ControlEntry.kraftVersion(.dynamicVoters), .voters(Replica.voters([1, 2, 3]))]
+    let run = Replica.run(0, 2, term: 4, controls: controls.enumerated().map { PlacedControl(index: LogIndex(Int64($0)), entry: $1) })
+    let (status, body) = Replica.fetched(2, 4, watermark: 2, .entries(run))
+    replica.reply(from: 2, .fetch, status, body)
+    replica.sync()
+    #expect(replica.machine.role == .unattached && replica.machine.hardState.isNewcomer)
+    replica.ask(.vote(Replica.vote(3, 4, log: (4, 2), isPreVote: true)))
+    #expect(replica.ask(.beginQuorum(Replica.begin(2, 4)))?.status.error == ErrorCode.none)
+  }
+
   @Test("Of five voters, three must name a leader before a newcomer follows it", arguments: [true, false])
   func survey(thirdNamesLeader: Bool) {
     var replica = Replica(1, voters: [1, 2, 3, 4, 5], version: .staticVoters, state: HardState(term: Term(4), isNewcomer: true))
@@ -106,6 +121,7 @@ struct VoteTests {
   func arrival() {
     var replica = Replica(1, version: .staticVoters, state: HardState(isNewcomer: true))
     replica.ask(.vote(Replica.vote(3, 3, isPreVote: true)))
+    replica.calls = []
     replica.follow(2, term: 4)
     func fetch(_ run: EntryRun, watermark: Int64) {
       let (status, body) = Replica.fetched(2, 4, watermark: watermark, .entries(run))

@@ -74,7 +74,6 @@ extension RaftMachine {
     var state = term > self.term ? HardState(term: term) : self.hardState
     state.leader = leader
     self.enter(.follower, state)
-    self.termSurvey = nil
     self.failedRounds = 0
     self.latency.timedOutElectionStart = nil
     self.isWantedAsVoter = false

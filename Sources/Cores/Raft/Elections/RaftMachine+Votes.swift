@@ -113,7 +113,9 @@ extension RaftMachine {
 
   /// The voters that keep a newcomer from voting for a candidate: their logs are longer, or it has not heard of them lately.
   func unheard(before candidate: NodeID, _ logEnd: LogEnd, _ term: Term) -> [NodeID] {
-    guard self.isNewcomer, self.isStatic, self.config.leadership == .votes else { return [] }
+    guard self.isNewcomer, self.config.leadership == .votes else { return [] }
+    // It has yet to read who the voters are.
+    guard self.isVoter else { return [candidate] }
     // Who has no leader stands at least that often.
     let patience = (self.config.electionTimeout + self.config.electionBackoffMax + self.networkAllowance + self.diskAllowance) * 3
     return self.otherVoters.map(\.key.node).filter { voter in
@@ -124,7 +126,7 @@ extension RaftMachine {
   }
 
   func mayFollow(_ term: Term) -> Bool {
-    guard let survey = self.termSurvey, self.isStatic, self.isVoter, self.config.leadership == .votes else { return true }
+    guard let survey = self.termSurvey, self.isVoter, self.config.leadership == .votes else { return true }
     if self.isMutated(.followsDeposedLeader) { return true }
     return survey.allowsFollowing(term, others: self.otherVoters.map(\.key.node), majority: self.log.voters.majority)
   }
@@ -151,7 +153,8 @@ extension RaftMachine {
       self.becomeFollower(of: begin.leader, at: address, begin.term)
     }
     self.hearLeader()
-    var answer = OutgoingAnswer(self.status)
+    // Success would confirm the leader's reads.
+    var answer = OutgoingAnswer(self.status(self.termSurvey != nil && !self.isVoter ? .brokerNotAvailable : .none))
     answer.cannotReachLeader = self.cannotReachLeader
     self.outbox.append(.answer(request, answer))
   }

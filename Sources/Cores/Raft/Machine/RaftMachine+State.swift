@@ -135,7 +135,8 @@ extension RaftMachine {
   mutating func arriveIfComplete() {
     let end = self.following.leaderHighWatermark
     guard self.isNewcomer, end > .zero, self.log.durableEnd >= end, self.log.term(at: end - 1) == self.term else { return }
-    self.isNewcomer = false
+    guard self.mayFollow(self.term) else { return }
+    (self.isNewcomer, self.termSurvey) = (false, nil)
     self.heardVoters = [:]
     self.change(self.hardState)
   }

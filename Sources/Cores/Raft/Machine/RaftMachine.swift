@@ -40,7 +40,7 @@ public struct RaftMachine: Sendable, Equatable {
   var isNewcomer: Bool
   /// What a newcomer has heard of the others, by their requests for votes.
   var heardVoters: [NodeID: HeardVoter] = [:]
-  /// Only a newcomer has one, until it first follows or leads.
+  /// Only a newcomer has one, until it may follow as a voter.
   var termSurvey: TermSurvey?
   var conflicts: ConflictDetector
   var isShuttingDown = false
@@ -111,7 +111,9 @@ public struct RaftMachine: Sendable, Equatable {
     self.now = now
     self.hardState = hardState
     self.isNewcomer = hardState.isNewcomer
-    self.termSurvey = hardState.isNewcomer && hardState.leader == nil && hardState.votedFor == nil ? TermSurvey() : nil
+    // In a dynamic quorum, it has to follow a leader before it knows whom to ask.
+    let knowsTerm: Bool = log.version < .dynamicVoters && !log.voters.isEmpty && (hardState.leader != nil || hardState.votedFor != nil)
+    self.termSurvey = hardState.isNewcomer && !knowsTerm ? TermSurvey() : nil
     self.conflicts = ConflictDetector(hardState)
     #if APUS_MUTANTS
     self.mutants = mutants

@@ -27,6 +27,10 @@ extension RaftMachine {
   }
 
   mutating func advanceFollower() {
+    if self.termSurvey != nil, self.isVoter {
+      guard self.mayFollow(self.term) else { return self.becomeUnattached(self.term, .started) }
+      self.termSurvey = nil
+    }
     if let standAt = self.standAt, self.now >= standAt {
       let leader = self.following.leader
       guard self.mayStand else { return self.becomeUnattached(self.term, .leaderSilent) }
@@ -51,7 +55,7 @@ extension RaftMachine {
       clusterID: self.config.clusterID, replica: replica, term: self.term, position: self.log.end,
       highWatermark: self.highWatermark, waitMax: waitMax, bytesMax: self.config.fetchBytesMax)
     fetch.lastTermStamp = self.log.stamp(of: fetch.position.term)
-    fetch.readRound = self.following.readRound
+    fetch.readRound = self.termSurvey == nil ? self.following.readRound : 0
     return fetch
   }
 

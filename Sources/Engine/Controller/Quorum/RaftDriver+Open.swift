@@ -63,10 +63,19 @@ extension RaftDriver {
         let known: [Address] = config.bootstrapServers + summary.voters.voters.compactMap { $0.address(at: config.listener) }
         config.bootstrapServers += configured.filter { !known.contains($0) }
       }
-      // Without a hard state it never took part, or has lost all that it knew.
-      let isNewcomer =
-        summary.endIndex == .zero && summary.version < .dynamicVoters && voters.voters.count > 1 && voters.contains(config.local)
-      let state = try Self.hardState(in: directory, of: store, summary.version) ?? HardState(isNewcomer: isNewcomer)
+      // Its directory ID is the same, so a dynamic quorum too takes it for the voter that had those records.
+      let committed: LogEnd? = CommittedOffsetFile(disk: environment.disk, logDirectory: store.path).read()
+      let hasLostRecords: Bool = config.isController && summary.endIndex < committed?.index ?? .zero
+      let hasPeers: Bool = config.bootstrapServers.contains { $0 != config.voter.address(at: config.listener) }
+      if hasLostRecords, hasPeers, summary.endIndex == .zero, summary.version >= .dynamicVoters {
+        // The quorum that it began has gone on.
+        summary = LogSummary(voters: .empty, version: .staticVoters)
+      }
+      // An empty log may also be that of a voter which has lost all that it knew.
+      let isNewcomer: Bool =
+        hasLostRecords
+        || summary.endIndex == .zero && summary.version < .dynamicVoters && voters.voters.count > 1 && voters.contains(config.local)
+      let state: HardState = try Self.hardState(in: directory, of: store, summary.version, isNewcomer: isNewcomer)
       var mutants: RaftMutant = []
       #if APUS_MUTANTS
         mutants = environment.mutant.flatMap { RaftMutant.named[$0] } ?? []
@@ -92,11 +101,12 @@ extension RaftDriver {
   /// What this replica has promised. It is made to stand by that even if the process before it could not sync what it wrote: a vote that
   /// was read from the page cache only would be gone with the power, and could be given twice.
   private static func hardState(
-    in directory: String, of store: LogDirectory, _ version: KRaftVersion
-  ) throws(MetadataLogError) -> HardState? {
+    in directory: String, of store: LogDirectory, _ version: KRaftVersion, isNewcomer: Bool
+  ) throws(MetadataLogError) -> HardState {
     let file = QuorumStateFile(disk: store.disk, directory: directory)
-    guard let state = try file.read() else { return nil }
-    if !store.wasClosedCleanly {
+    guard var state = try file.read() else { return HardState(isNewcomer: isNewcomer) }
+    if !store.wasClosedCleanly || isNewcomer && !state.isNewcomer {
+      state.isNewcomer = state.isNewcomer || isNewcomer
       do throws(DiskError) { try file.write(state, version: version) } catch { throw MetadataLogError("\(error)") }
     }
     return state

@@ -1,0 +1,90 @@
+"""A controller that has lost its metadata helps no outdated controller to lead, and begins no second quorum."""
+
+import shutil
+from contextlib import suppress
+
+import pytest
+
+import single_requests as requests
+from changing_cluster import NEW, OLD, happens_within
+from Harness.cluster import Cluster
+from single_requests import TOPIC
+
+METADATA = "__cluster_metadata-0"
+SETTINGS = {"auto.leader.rebalance.enable": "false", "broker.session.timeout.ms": 3_000}
+
+
+@pytest.fixture
+def start_three(tmp_path, request):
+    def start(dynamic):
+        joining = {"controller.quorum.auto.join.enable": "true"} if dynamic else {}
+        cluster = Cluster(tmp_path, 3, SETTINGS | joining, dynamic=dynamic)
+        request.addfinalizer(cluster.end)
+        cluster.start()
+        cluster.wait_until(lambda: len((cluster.status().get("quorum") or {}).get("voters", [])) == 3, "every node votes")
+        return cluster
+
+    return start
+
+
+def create_and_write(cluster, replicas):
+    assert requests.create_topic(cluster.nodes[replicas[0]], replicas, {"min.insync.replicas": 2})[0] is None
+    cluster.wait_replicated(TOPIC)
+    write(cluster, replicas[0], OLD)
+
+
+def write(cluster, number, records):
+    cluster.wait_until(lambda: requests.produce(cluster.nodes[number], records) is None, "a write with acks=all")
+
+
+def leader_id(node):
+    with suppress(OSError, EOFError, AttributeError):
+        return requests.describe(node).leader_id
+    return None
+
+
+def expect_records(cluster, expected):
+    cluster.wait_replicated(TOPIC)
+    found = cluster.apus("consume", TOPIC, "--from-beginning", "--exit-at-end", "--format", "%k:%s\n").stdout.split()
+    # A write that is repeated can be stored twice.
+    assert list(dict.fromkeys(found)) == expected
+
+
+@pytest.mark.parametrize(("dynamic", "lost"), [(True, "directory"), (False, "segments")])
+def test_a_voter_without_its_log_elects_no_outdated_controller(start_three, dynamic, lost):
+    cluster = start_three(dynamic)
+    current = cluster.controller()
+    behind, emptied = (number for number in cluster.nodes if number != current)
+    create_and_write(cluster, [current, behind, emptied])
+    cluster.nodes[behind].pause()
+    cluster.wait_until(lambda: behind not in requests.describe(cluster.nodes[current]).isr_nodes, "the ISR shrinks")
+    write(cluster, current, NEW)
+    cluster.nodes[emptied].kill()
+    cluster.nodes[current].kill()
+    metadata = cluster.nodes[emptied].data / METADATA
+    if lost == "directory":
+        shutil.rmtree(metadata)
+    for file in metadata.glob("0*"):
+        file.unlink()
+    cluster.nodes[emptied].spawn()
+    cluster.nodes[behind].resume()
+    assert not happens_within(6, lambda: leader_id(cluster.nodes[behind]) in {behind, emptied})
+    cluster.nodes[current].spawn()
+    for node in (cluster.nodes[current], cluster.nodes[emptied]):
+        node.wait_until_ready()
+    expect_records(cluster, OLD + NEW)
+
+
+def test_the_first_node_begins_no_second_quorum_while_the_others_have_no_leader(start_three):
+    cluster = start_three(dynamic=True)
+    create_and_write(cluster, [1, 2, 3])
+    first, down = cluster.nodes[1], cluster.nodes[3]
+    down.kill()
+    first.kill()
+    shutil.rmtree(first.data)
+    first.spawn()
+    assert not happens_within(5, lambda: cluster.nodes[2].process.poll() is not None)
+    down.spawn()
+    for node in (down, first):
+        node.wait_until_ready()
+    expect_records(cluster, OLD)

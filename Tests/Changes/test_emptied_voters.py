@@ -12,16 +12,20 @@ from single_requests import TOPIC
 
 METADATA = "__cluster_metadata-0"
 SETTINGS = {"auto.leader.rebalance.enable": "false", "broker.session.timeout.ms": 3_000}
+JOINING = {"controller.quorum.auto.join.enable": "true"}
+
+
+def start_all(cluster):
+    cluster.start()
+    cluster.wait_until(lambda: len((cluster.status().get("quorum") or {}).get("voters", [])) == 3, "every node votes")
 
 
 @pytest.fixture
 def start_three(tmp_path, request):
     def start(dynamic):
-        joining = {"controller.quorum.auto.join.enable": "true"} if dynamic else {}
-        cluster = Cluster(tmp_path, 3, SETTINGS | joining, dynamic=dynamic)
+        cluster = Cluster(tmp_path, 3, SETTINGS | (JOINING if dynamic else {}), dynamic=dynamic)
         request.addfinalizer(cluster.end)
-        cluster.start()
-        cluster.wait_until(lambda: len((cluster.status().get("quorum") or {}).get("voters", [])) == 3, "every node votes")
+        start_all(cluster)
         return cluster
 
     return start
@@ -88,3 +92,23 @@ def test_the_first_node_begins_no_second_quorum_while_the_others_have_no_leader(
     for node in (down, first):
         node.wait_until_ready()
     expect_records(cluster, OLD)
+
+
+def test_the_first_node_does_not_lead_from_a_snapshot_in_which_it_is_the_only_voter(tmp_path, request):
+    cluster = Cluster(tmp_path, 3, SETTINGS | JOINING, dynamic=True)
+    request.addfinalizer(cluster.end)
+    first, metadata = cluster.nodes[1], cluster.nodes[1].data / METADATA
+    first.settings["metadata.log.max.snapshot.interval.ms"] = 100
+    first.start()
+    cluster.wait_until(lambda: any(int(file.name[:20]) for file in metadata.glob("*.checkpoint")), "a snapshot")
+    assert first.stop() == 0
+    del first.settings["metadata.log.max.snapshot.interval.ms"]
+    start_all(cluster)
+    create_and_write(cluster, [2, 3, 1])
+    assert first.stop() == 0
+    write(cluster, 2, NEW)
+    for file in set(metadata.glob("0*")) - set(metadata.glob("*.checkpoint")):
+        file.unlink()
+    first.start()
+    expect_records(cluster, OLD + NEW)
+    assert all(node.is_running for node in cluster.nodes.values())

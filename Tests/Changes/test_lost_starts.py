@@ -71,17 +71,19 @@ def test_a_lost_first_segment_does_not_pass_for_a_deletion(brokers, policy, dama
     cluster.expect_records(OLD)
 
 
-def test_a_rescued_last_segment_does_not_pass_for_a_log(brokers):
+@pytest.mark.parametrize("more", [[], ["partition.metadata"]], ids=["alone", "with its topic ID"])
+def test_a_rescued_last_segment_does_not_pass_for_a_log(brokers, more):
     cluster = brokers(3)
     cluster.create_topic([1, 2], {"segment.bytes": 4_096})
     cluster.close_segment()
     cluster.write(NEW)
     cluster.stop(1)
     last = cluster.segments(1)[-1]
-    rescued = last.read_bytes()
+    rescued = {file: file.read_bytes() for file in map(last.with_name, [last.name, *more])}
     cluster.replace_disk(1)
     last.parent.mkdir()
-    last.write_bytes(rescued)
+    for file, content in rescued.items():
+        file.write_bytes(content)
     cluster.restart(1)
     cluster.wait_for_isr(1, 2)
     cluster.stop(2)

@@ -24,9 +24,11 @@ extension PartitionLog {
   /// - Parameter forcesRecovery: checks the log even if its directory was closed cleanly.
   /// - Parameter mustBeComplete: throws `incomplete` if synced records are missing, and keeps the checkpoints that show it.
   /// - Parameter mustHaveStart: throws `startMissing` if segments before its last one are gone.
+  /// - Parameter isReplaceable: also if it came from elsewhere, and nothing shows whether they are.
   public static func open(
     in store: LogDirectory, topicPartition: TopicPartition, topicID: KafkaUUID? = nil, config: LogConfig, now: Timestamp,
-    forcesRecovery: Bool = false, mustBeComplete: Bool = false, mustHaveStart: Bool = false, report: inout RecoveryReport
+    forcesRecovery: Bool = false, mustBeComplete: Bool = false, mustHaveStart: Bool = false, isReplaceable: Bool = false,
+    report: inout RecoveryReport
   ) throws(StorageError) -> PartitionLog {
     let placement = try store.locate(topicPartition)
     // Replaying would discard the entries of the missing segments.
@@ -62,7 +64,7 @@ extension PartitionLog {
     }
     // A piece of a log has nothing that says where the log began.
     if mustHaveStart, !hasSegmentNotes, !files.hasRemoteSummary, !files.isBeingEmptied, let base = files.logs.first,
-      checkpointedStart < base, !store.checkpoints.lists(topicPartition), try store.owner(of: topicPartition) == .unknown
+      checkpointedStart < base, try self.mayBePiece(topicPartition, in: store, isReplaceable: isReplaceable)
     {
       throw .startMissing(path: directory, offsets: checkpointedStart..<base)
     }
@@ -165,6 +167,12 @@ extension PartitionLog {
         self.directory + "/" + LogFileName.partitionMetadata, with: PartitionMetadataFile.text(topicID: topicID), on: self.store.disk)
     }
     self.durability.requireSync(of: self.directory, in: self.store.path)
+  }
+
+  /// Whether the log came without its checkpoints, and either has no topic ID or can be copied again.
+  private static func mayBePiece(_ partition: TopicPartition, in store: LogDirectory, isReplaceable: Bool) throws(StorageError) -> Bool {
+    guard store.checkpoints.lists(partition) else { return try store.owner(of: partition) == .unknown }
+    return isReplaceable && store.checkpoints.hasUnknownGaps(partition) && store.checkpoints.highWatermark(of: partition) == nil
   }
 }
 

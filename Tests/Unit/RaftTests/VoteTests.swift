@@ -104,6 +104,15 @@ struct VoteTests {
     #expect(replica.ask(.beginQuorum(Replica.begin(2, 4)))?.status.error == ErrorCode.none)
   }
 
+  @Test("An only voter does not lead while it lacks entries that it once had", arguments: [Int64(3), 9])
+  func lostEntries(lostEnd: Int64) {
+    let log = Replica.log([(1, 3)], voters: [1])
+    var replica = Replica(1, state: HardState(term: Term(1), isNewcomer: true), log: log) { $0.lostEnd = LogIndex(lostEnd) }
+    replica.take(.timerFired)
+    replica.sync()
+    #expect((replica.machine.role == .leader) == (lostEnd == 3))
+  }
+
   @Test("Of five voters, three must name a leader before a newcomer follows it", arguments: [true, false])
   func survey(thirdNamesLeader: Bool) {
     var replica = Replica(1, voters: [1, 2, 3, 4, 5], version: .staticVoters, state: HardState(term: Term(4), isNewcomer: true))

@@ -115,7 +115,7 @@ extension RaftMachine {
   func unheard(before candidate: NodeID, _ logEnd: LogEnd, _ term: Term) -> [NodeID] {
     guard self.isNewcomer, self.config.leadership == .votes else { return [] }
     // It has yet to read who the voters are.
-    guard self.isVoter else { return [candidate] }
+    guard self.knowsOtherVoters else { return [candidate] }
     // Who has no leader stands at least that often.
     let patience = (self.config.electionTimeout + self.config.electionBackoffMax + self.networkAllowance + self.diskAllowance) * 3
     return self.otherVoters.map(\.key.node).filter { voter in
@@ -126,7 +126,7 @@ extension RaftMachine {
   }
 
   func mayFollow(_ term: Term) -> Bool {
-    guard let survey = self.termSurvey, self.isVoter, self.config.leadership == .votes else { return true }
+    guard let survey = self.termSurvey, self.knowsOtherVoters, self.config.leadership == .votes else { return true }
     if self.isMutated(.followsDeposedLeader) { return true }
     return survey.allowsFollowing(term, others: self.otherVoters.map(\.key.node), majority: self.log.voters.majority)
   }
@@ -154,7 +154,7 @@ extension RaftMachine {
     }
     self.hearLeader()
     // Success would confirm the leader's reads.
-    var answer = OutgoingAnswer(self.status(self.termSurvey != nil && !self.isVoter ? .brokerNotAvailable : .none))
+    var answer = OutgoingAnswer(self.status(self.termSurvey != nil && !self.knowsOtherVoters ? .brokerNotAvailable : .none))
     answer.cannotReachLeader = self.cannotReachLeader
     self.outbox.append(.answer(request, answer))
   }

@@ -27,7 +27,7 @@ extension RaftMachine {
   }
 
   mutating func advanceFollower() {
-    if self.termSurvey != nil, self.isVoter {
+    if self.termSurvey != nil, self.knowsOtherVoters {
       guard self.mayFollow(self.term) else { return self.becomeUnattached(self.term, .started) }
       self.termSurvey = nil
     }

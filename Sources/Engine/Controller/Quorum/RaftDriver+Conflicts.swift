@@ -18,6 +18,8 @@ extension RaftDriver {
   }
 
   func saveCommitSoon(_ state: inout State, _ aftermath: inout Aftermath) {
+    // The next start has to know what is still missing.
+    if state.machine.lacksLostEntries { return }
     guard state.commitFile != nil, !state.isCommitSaveQueued, state.machine.durableCommit != state.savedCommit else { return }
     state.isCommitSaveQueued = true
     aftermath.append { self.environment.submit(to: .quorumState) { self.saveCommit() } }

@@ -67,9 +67,10 @@ extension RaftDriver {
       let committed: LogEnd? = CommittedOffsetFile(disk: environment.disk, logDirectory: store.path).read()
       let hasLostRecords: Bool = config.isController && summary.endIndex < committed?.index ?? .zero
       let hasPeers: Bool = config.bootstrapServers.contains { $0 != config.voter.address(at: config.listener) }
-      if hasLostRecords, hasPeers, summary.endIndex == .zero, summary.version >= .dynamicVoters {
+      if let committed, hasLostRecords, hasPeers, summary.version >= .dynamicVoters || summary.voters.isEmpty {
+        config.lostEnd = committed.index
         // The quorum that it began has gone on.
-        summary = LogSummary(voters: .empty, version: .staticVoters)
+        if summary.endIndex == .zero { summary = LogSummary(voters: .empty, version: .staticVoters) }
       }
       // An empty log may also be that of a voter which has lost all that it knew.
       let isNewcomer: Bool =

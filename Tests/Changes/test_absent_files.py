@@ -26,6 +26,14 @@ def write_and_crash(cluster, disk=1):
         cluster.wait_for_leader()
         cluster.stop(1)
     cluster.restart(1)
+
+    def is_logged():
+        cluster.write(["filler:logged"])
+        return any(b"logged" in file.read_bytes() for file in cluster.disks[disk].glob("*.wal"))
+
+    # The write-ahead log is created in the background, and flushes do not wait for it.
+    if cluster.nodes[1].settings["log.wal.bytes"]:
+        cluster.wait_for(is_logged, "a record is in the write-ahead log")
     for record in NEW:
         cluster.write([record])
     cluster.kill(1)

@@ -90,6 +90,45 @@ def test_a_rescued_last_segment_does_not_pass_for_a_log(brokers, more):
     cluster.expect_records(OLD + NEW)
 
 
+def test_a_rescued_last_segment_stays_offline_without_a_leader(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2], {"segment.bytes": 4_096})
+    cluster.close_segment()
+    cluster.stop(1, 2)
+    last = cluster.segments(1)[-1]
+    rescued = {file: file.read_bytes() for file in (last, last.with_name("partition.metadata"))}
+    cluster.replace_disk(1)
+    last.parent.mkdir()
+    for file, content in rescued.items():
+        file.write_bytes(content)
+    cluster.restart(1)
+    assert "lacks the segments of offsets 0 to 99" in cluster.nodes[1].log_text()
+    cluster.restart(2)
+    cluster.stop(1)
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.stop(2)
+    cluster.expect_records(OLD)
+
+
+@pytest.mark.parametrize("lost", ["recovery point", "all checkpoints"])
+def test_a_listed_segment_is_missed_without_a_recovery_point(brokers, lost):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2], {"segment.bytes": 4_096})
+    middle = [f"middle-{number}:{'m' * 200}" for number in range(18)]
+    cluster.write(middle)
+    cluster.close_segment()
+    cluster.write(NEW)
+    cluster.stop(1)
+    cluster.segments(1)[1].unlink()
+    for file in cluster.nodes[1].data.glob("recovery-point-*" if lost == "recovery point" else "*-offset-checkpoint"):
+        file.write_text("torn") if lost == "recovery point" else file.unlink()
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.stop(2)
+    cluster.expect_records(OLD + middle + NEW)
+
+
 @pytest.mark.parametrize("role", ["leader", "follower"])
 def test_a_deletion_is_stored_where_only_the_first_segment_shows_it(brokers, role):
     """Broker 2 crashes between a retention and its checkpoint. Later, it is the only one to tell broker 1 of the deletion."""

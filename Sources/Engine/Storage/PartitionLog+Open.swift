@@ -24,11 +24,9 @@ extension PartitionLog {
   /// - Parameter forcesRecovery: checks the log even if its directory was closed cleanly.
   /// - Parameter mustBeComplete: throws `incomplete` if synced records are missing, and keeps the checkpoints that show it.
   /// - Parameter mustHaveStart: throws `startMissing` if segments before its last one are gone.
-  /// - Parameter isReplaceable: also if it came from elsewhere, and nothing shows whether they are.
   public static func open(
     in store: LogDirectory, topicPartition: TopicPartition, topicID: KafkaUUID? = nil, config: LogConfig, now: Timestamp,
-    forcesRecovery: Bool = false, mustBeComplete: Bool = false, mustHaveStart: Bool = false, isReplaceable: Bool = false,
-    report: inout RecoveryReport
+    forcesRecovery: Bool = false, mustBeComplete: Bool = false, mustHaveStart: Bool = false, report: inout RecoveryReport
   ) throws(StorageError) -> PartitionLog {
     let placement = try store.locate(topicPartition)
     // Replaying would discard the entries of the missing segments.
@@ -64,12 +62,18 @@ extension PartitionLog {
     }
     // A piece of a log has nothing that says where the log began.
     if mustHaveStart, !hasSegmentNotes, !files.hasRemoteSummary, !files.isBeingEmptied, let base = files.logs.first,
-      checkpointedStart < base, try self.mayBePiece(topicPartition, in: store, isReplaceable: isReplaceable)
+      checkpointedStart < base, try self.mayBePiece(topicPartition, in: store)
     {
       throw .startMissing(path: directory, offsets: checkpointedStart..<base)
     }
     if files.hasSegmentList { try log.segmentList.read() }
-    if let offsets = log.segmentList.missingOffsets(in: segments, from: checkpointedStart, syncedEnd: recoveryPoint) {
+    // Without its recovery point, the list is all that shows how far the log was synced.
+    let isPointLost: Bool =
+      store.checkpoints.hasUnknownGaps(topicPartition) || store.checkpoints.presumedSyncedEnd(of: topicPartition) > .zero
+    let listedEnd: Offset = isPointLost ? Offset(.max) : recoveryPoint
+    if let offsets = log.segmentList.missingOffsets(in: segments, from: checkpointedStart, syncedEnd: listedEnd) {
+      // So that the next start notices it too.
+      if recoveryPoint <= offsets.lowerBound { store.checkpoints.setRecoveryPoint(offsets.lowerBound + 1, of: topicPartition) }
       // Even an only replica waits for its operator: a lost segment may have had the marker that aborted earlier records.
       if mustHaveStart || mustBeComplete { throw .startMissing(path: directory, offsets: offsets) }
       report.notices.append(.segmentsMissing(path: directory, offsets: offsets))
@@ -169,10 +173,10 @@ extension PartitionLog {
     self.durability.requireSync(of: self.directory, in: self.store.path)
   }
 
-  /// Whether the log came without its checkpoints, and either has no topic ID or can be copied again.
-  private static func mayBePiece(_ partition: TopicPartition, in store: LogDirectory, isReplaceable: Bool) throws(StorageError) -> Bool {
+  /// Whether the log came without its checkpoints, and no operator has accepted it.
+  private static func mayBePiece(_ partition: TopicPartition, in store: LogDirectory) throws(StorageError) -> Bool {
     guard store.checkpoints.lists(partition) else { return try store.owner(of: partition) == .unknown }
-    return isReplaceable && store.checkpoints.hasUnknownGaps(partition) && store.checkpoints.highWatermark(of: partition) == nil
+    return store.checkpoints.hasUnknownGaps(partition) && store.checkpoints.highWatermark(of: partition) == nil
   }
 }
 

@@ -132,7 +132,10 @@ final class MissingReplicas: Sendable {
 
   /// Accepts that a held replica may lack its first segments. Returns false if that has failed. Blocks.
   func giveUpStart(of name: TopicPartition) -> Bool {
-    do throws(StorageError) { try self.directories.home(of: name).store.forgetFirstSegment(of: name) } catch {
+    let store: LogDirectory = self.directories.home(of: name).store
+    // A log that has a high watermark does not pass for a piece of one.
+    if store.hasCheckpoints(of: name), store.checkpointedHighWatermark(of: name) == nil { store.noteHighWatermark(.zero, of: name) }
+    do throws(StorageError) { try store.forgetFirstSegment(of: name) } catch {
       self.node.events.record(.backgroundWorkFailed(what: "giving up \(name)", cause: error))
       return false
     }

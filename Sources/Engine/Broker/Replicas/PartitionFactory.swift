@@ -106,7 +106,7 @@ final class PartitionFactory: Sendable {
       log = try PartitionLog.open(
         in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log,
         now: self.replicator.lease.timestamp(self.node.environment), mustBeComplete: needs.mustBeComplete,
-        mustHaveStart: image.assignedReplicas.count > 1, isReplaceable: needs.mayStartOver && !needs.mustBeComplete, report: &report)
+        mustHaveStart: image.assignedReplicas.count > 1, report: &report)
     } catch {
       if case .startMissing(_, let offsets) = error, !needs.mustBeComplete, needs.mayStartOver {
         let reason: String = "it lacks the segments of offsets \(offsets.lowerBound) to \(offsets.upperBound + -1), and is copied again"

@@ -94,11 +94,13 @@ def test_the_first_node_begins_no_second_quorum_while_the_others_have_no_leader(
     expect_records(cluster, OLD)
 
 
-def test_the_first_node_does_not_lead_from_a_snapshot_in_which_it_is_the_only_voter(tmp_path, request):
+@pytest.mark.parametrize("listed", [3, 1], ids=["all are bootstrap servers", "it is its own"])
+def test_the_first_node_does_not_lead_from_a_snapshot_in_which_it_is_the_only_voter(tmp_path, request, listed):
     cluster = Cluster(tmp_path, 3, SETTINGS | JOINING, dynamic=True)
     request.addfinalizer(cluster.end)
     first, metadata = cluster.nodes[1], cluster.nodes[1].data / METADATA
-    first.settings["metadata.log.max.snapshot.interval.ms"] = 100
+    servers = first.settings["controller.quorum.bootstrap.servers"].split(",")[:listed]
+    first.settings |= {"metadata.log.max.snapshot.interval.ms": 100, "controller.quorum.bootstrap.servers": ",".join(servers)}
     first.start()
     cluster.wait_until(lambda: any(int(file.name[:20]) for file in metadata.glob("*.checkpoint")), "a snapshot")
     assert first.stop() == 0

@@ -91,9 +91,12 @@ struct VoteTests {
 
   @Test("A newcomer of a dynamic quorum neither votes nor confirms, and asks the voters once it has read who they are")
   func dynamicNewcomer() {
-    var replica = Replica(1, state: HardState(isNewcomer: true), log: LogSummary(voters: .empty, version: .staticVoters))
+    var replica = Replica(1, state: HardState(isNewcomer: true), log: LogSummary(voters: .empty, version: .staticVoters)) {
+      $0.hasOutdatedVoters = true
+    }
     #expect(replica.ask(.vote(Replica.vote(2, 4, log: (3, 9))))?.body == .vote(isGranted: false))
     #expect(replica.ask(.beginQuorum(Replica.begin(2, 4)))?.status.error == .brokerNotAvailable)
+    #expect(replica.calls.map { if case .fetch(let fetch) = $0.request { fetch.replica.node } else { nil } } == [NodeID.none])
     let controls = [ControlEntry.kraftVersion(.dynamicVoters), .voters(Replica.voters([1, 2, 3]))]
     let run = Replica.run(0, 2, term: 4, controls: controls.enumerated().map { PlacedControl(index: LogIndex(Int64($0)), entry: $1) })
     let (status, body) = Replica.fetched(2, 4, watermark: 2, .entries(run))
@@ -104,13 +107,13 @@ struct VoteTests {
     #expect(replica.ask(.beginQuorum(Replica.begin(2, 4)))?.status.error == ErrorCode.none)
   }
 
-  @Test("An only voter does not lead while it lacks entries that it once had", arguments: [Int64(3), 9])
-  func lostEntries(lostEnd: Int64) {
+  @Test("An only voter does not lead while its voters may be outdated", arguments: [false, true])
+  func outdatedVoters(areOutdated: Bool) {
     let log = Replica.log([(1, 3)], voters: [1])
-    var replica = Replica(1, state: HardState(term: Term(1), isNewcomer: true), log: log) { $0.lostEnd = LogIndex(lostEnd) }
+    var replica = Replica(1, state: HardState(term: Term(1), isNewcomer: true), log: log) { $0.hasOutdatedVoters = areOutdated }
     replica.take(.timerFired)
     replica.sync()
-    #expect((replica.machine.role == .leader) == (lostEnd == 3))
+    #expect((replica.machine.role == .leader) == !areOutdated)
   }
 
   @Test("Of five voters, three must name a leader before a newcomer follows it", arguments: [true, false])

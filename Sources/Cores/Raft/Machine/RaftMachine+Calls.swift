@@ -109,7 +109,7 @@ extension RaftMachine {
   }
 
   /// Whether the voters come from the configuration, so that a stranger among them is a mistake.
-  var isStatic: Bool { self.log.version < .dynamicVoters && !self.log.voters.isEmpty }
+  var isStatic: Bool { self.log.version < .dynamicVoters && !self.log.voters.isEmpty && !self.config.hasOutdatedVoters }
 
   /// There is no use in the answer, or none came: tries again a little later.
   mutating func fail(_ call: PendingCall, _ failure: CallFailure = .unanswered) {

@@ -6,13 +6,14 @@ import Model
 extension RaftMachine {
   public var term: Term { self.hardState.term }
   var isVoter: Bool { self.log.voters.contains(self.config.local) }
-  public var lacksLostEntries: Bool { self.log.endIndex < self.config.lostEnd }
+  /// Whether the voters can change, and this replica is not the only one.
+  public var hasDynamicPeers: Bool { self.log.version >= .dynamicVoters && !self.otherVoters.isEmpty }
   /// Whether a newcomer can tell whom it has to hear from.
-  var knowsOtherVoters: Bool { self.isVoter && !self.lacksLostEntries }
+  var knowsOtherVoters: Bool { self.isVoter && !self.config.hasOutdatedVoters }
   /// Whether this replica may begin an election. A snapshot that is about to take the log's place must not do so under a leader.
   var mayStand: Bool {
     self.config.isController && self.config.leadership == .votes && self.isEligible && self.installing == nil && !self.isShuttingDown
-      && self.term.next < .max && !self.conflicts.awaitsRecoveredLog(in: self.term, self.log) && !self.lacksLostEntries
+      && self.term.next < .max && !self.conflicts.awaitsRecoveredLog(in: self.term, self.log) && !self.config.hasOutdatedVoters
       && (self.config.mayBootstrap || self.log.endIndex > .zero || self.heardVoters.values.contains { $0.logEnd.index > .zero })
   }
   /// A replica that its own log does not name a voter may be the only one that can be elected: one whose removal is not committed
@@ -138,7 +139,8 @@ extension RaftMachine {
   mutating func arriveIfComplete() {
     let end = self.following.leaderHighWatermark
     guard self.isNewcomer, end > .zero, self.log.durableEnd >= end, self.log.term(at: end - 1) == self.term else { return }
-    guard self.mayFollow(self.term), !self.lacksLostEntries else { return }
+    self.config.hasOutdatedVoters = false
+    guard self.termSurvey == nil || !self.isVoter else { return }
     (self.isNewcomer, self.termSurvey) = (false, nil)
     self.heardVoters = [:]
     self.change(self.hardState)

@@ -50,23 +50,26 @@ extension RaftMachine {
 
   var leaderDestination: Destination { Destination(node: self.following.leader, address: self.following.address) }
 
+  /// A leader counts only the fetches that name a replica.
+  private var fetchingReplica: ReplicaKey { self.termSurvey == nil ? self.config.local : ReplicaKey(.none) }
+
   func fetchRequest(by replica: ReplicaKey, waitMax: Duration) -> FetchRequest {
     var fetch = FetchRequest(
       clusterID: self.config.clusterID, replica: replica, term: self.term, position: self.log.end,
       highWatermark: self.highWatermark, waitMax: waitMax, bytesMax: self.config.fetchBytesMax)
     fetch.lastTermStamp = self.log.stamp(of: fetch.position.term)
-    fetch.readRound = self.termSurvey == nil ? self.following.readRound : 0
+    fetch.readRound = self.following.readRound
     return fetch
   }
 
   private mutating func sendFetch() {
     if let download = self.following.download {
       let fetch = FetchSnapshotRequest(
-        clusterID: self.config.clusterID, replica: self.config.local, term: self.term, snapshot: download.id,
+        clusterID: self.config.clusterID, replica: self.fetchingReplica, term: self.term, snapshot: download.id,
         position: download.position, bytesMax: self.config.snapshotChunkBytesMax)
       self.following.call = self.call(self.leaderDestination, .fetchSnapshot, .fetchSnapshot(fetch))
     } else {
-      let fetch = self.fetchRequest(by: self.config.local, waitMax: self.config.fetchWaitMax)
+      let fetch = self.fetchRequest(by: self.fetchingReplica, waitMax: self.config.fetchWaitMax)
       self.following.call = self.call(self.leaderDestination, .fetch, .fetch(fetch))
     }
   }
@@ -74,7 +77,7 @@ extension RaftMachine {
   /// Fetches from the flushed offset while a slow write holds back the next fetch, so that leader and follower stay in contact.
   private mutating func sendKeepAlive() {
     let end = self.log.durableEnd
-    var fetch = self.fetchRequest(by: self.config.local, waitMax: .zero)
+    var fetch = self.fetchRequest(by: self.fetchingReplica, waitMax: .zero)
     fetch.position = LogEnd(term: self.log.term(at: end - 1) ?? self.log.base.term, index: end)
     fetch.lastTermStamp = self.log.stamp(of: fetch.position.term)
     fetch.bytesMax = 1

@@ -31,8 +31,8 @@ public struct RaftConfig: Hashable, Sendable {
   public var joinsAutomatically = false
   /// Whether this voter may start a log with other empty voters. If not, it stands only once it has heard of a log with entries.
   public var mayBootstrap: Bool = true
-  /// A controller of a dynamic quorum once had the log up to here. Until it has that again, the voters that it knows may be outdated.
-  public var lostEnd: LogIndex = .zero
+  /// This newcomer has lost a part of a dynamic quorum's log. The machine clears it when it has caught up with a leader.
+  public var hasOutdatedVoters: Bool = false
 
   /// Whether a candidate first asks if it would be elected (KIP-996). False only where its worth is to be measured.
   public var usesPreVote = true

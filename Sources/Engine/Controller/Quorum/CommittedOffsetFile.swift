@@ -14,6 +14,14 @@ struct CommittedOffsetFile: Sendable {
 
   func read() -> LogEnd? { (try? SmallFile.readText(self.path, on: self.disk)).flatMap(Self.parse) }
 
+  /// `apus-metadata-peers` is an empty file beside it. It says that the committed log has other voters, which no configuration need name.
+  private var peersPath: String { self.logDirectory + "/apus-metadata-peers" }
+  var hasDynamicPeers: Bool { (try? self.disk.kind(of: self.peersPath)) != nil }
+
+  func write(hasDynamicPeers: Bool) throws(DiskError) {
+    if hasDynamicPeers { _ = try self.disk.open(self.peersPath, .create) } else { try self.disk.removeFile(self.peersPath) }
+  }
+
   func write(_ end: LogEnd) throws(DiskError) {
     try SmallFile.write(Array(Self.text(of: end).utf8), to: try self.disk.open(self.path, .create), at: 0)
   }

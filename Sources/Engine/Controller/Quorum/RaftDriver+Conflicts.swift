@@ -10,16 +10,16 @@ extension RaftDriver {
   /// Without it, a restarted replica protects only its latest snapshot from truncation.
   public func protectCommittedLog(logDirectory: String) {
     let file = CommittedOffsetFile(disk: self.environment.disk, logDirectory: logDirectory)
-    let stored: LogEnd? = file.read()
+    let (stored, hasPeers): (LogEnd?, Bool) = (file.read(), file.hasDynamicPeers)
     self.state.withLock { state in
       if let stored { state.machine.restoreCommit(stored) }
-      (state.commitFile, state.savedCommit) = (file, stored)
+      (state.commitFile, state.savedCommit, state.savedHasDynamicPeers) = (file, stored, hasPeers)
     }
   }
 
   func saveCommitSoon(_ state: inout State, _ aftermath: inout Aftermath) {
     // The next start has to know what is still missing.
-    if state.machine.lacksLostEntries { return }
+    if state.machine.config.hasOutdatedVoters { return }
     guard state.commitFile != nil, !state.isCommitSaveQueued, state.machine.durableCommit != state.savedCommit else { return }
     state.isCommitSaveQueued = true
     aftermath.append { self.environment.submit(to: .quorumState) { self.saveCommit() } }
@@ -31,7 +31,11 @@ extension RaftDriver {
       return (state.isClosed ? nil : state.commitFile, state.savedCommit)
     }
     // The next commit tries again. A failed disk shows in the log's own writes.
-    if let file, let end { try? file.write(end) }
+    guard let file, let end else { return }
+    try? file.write(end)
+    let (hasPeers, saved): (Bool, Bool) = self.state.withLock { ($0.machine.hasDynamicPeers, $0.savedHasDynamicPeers) }
+    guard hasPeers != saved, (try? file.write(hasDynamicPeers: hasPeers)) != nil else { return }
+    self.state.withLock { $0.savedHasDynamicPeers = hasPeers }
   }
 
   /// Stops the replica at once, and reports the failure when the hard state no longer names the wrong leader.

@@ -64,11 +64,14 @@ extension RaftDriver {
         config.bootstrapServers += configured.filter { !known.contains($0) }
       }
       // Its directory ID is the same, so a dynamic quorum too takes it for the voter that had those records.
-      let committed: LogEnd? = CommittedOffsetFile(disk: environment.disk, logDirectory: store.path).read()
-      let hasLostRecords: Bool = config.isController && summary.endIndex < committed?.index ?? .zero
-      let hasPeers: Bool = config.bootstrapServers.contains { $0 != config.voter.address(at: config.listener) }
-      if let committed, hasLostRecords, hasPeers, summary.version >= .dynamicVoters || summary.voters.isEmpty {
-        config.lostEnd = committed.index
+      let committed: CommittedOffsetFile = CommittedOffsetFile(disk: environment.disk, logDirectory: store.path)
+      let hasLostRecords: Bool = config.isController && summary.endIndex < committed.read()?.index ?? .zero
+      // An earlier release did not note its peers.
+      let mayHavePeers: Bool =
+        (summary.version >= .dynamicVoters || summary.voters.isEmpty)
+        && config.bootstrapServers.contains { $0 != config.voter.address(at: config.listener) }
+      if hasLostRecords, mayHavePeers || committed.hasDynamicPeers {
+        config.hasOutdatedVoters = true
         // The quorum that it began has gone on.
         if summary.endIndex == .zero { summary = LogSummary(voters: .empty, version: .staticVoters) }
       }

@@ -66,6 +66,7 @@ public final class RaftDriver: Sendable {
     var hasCaughtUp = false
     /// Nil until `protectCommittedLog` is called.
     var commitFile: CommittedOffsetFile?
+    var savedHasDynamicPeers: Bool = false
     var savedCommit: LogEnd?
     var isCommitSaveQueued: Bool = false
     /// The leader's snapshot that was last found unusable.

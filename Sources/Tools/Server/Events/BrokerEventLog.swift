@@ -192,8 +192,8 @@ struct BrokerEventLog: BrokerEvents {
       self.log.warning(
         """
         no quorum yet: this controller started with an empty disk or lost metadata, and joins only after contacting the other voters; a \
-        new cluster forms when every node in controller.quorum.voters is running; a dynamic quorum whose majority has lost its metadata \
-        needs `apus quorum recover`
+        new cluster forms when every node in controller.quorum.voters is running; a dynamic quorum in which no majority has its \
+        metadata needs `apus quorum recover`
         """)
     case .waitingForQuorum:
       self.log.warning(

@@ -129,6 +129,28 @@ def test_a_listed_segment_is_missed_without_a_recovery_point(brokers, lost):
     cluster.expect_records(OLD + middle + NEW)
 
 
+@pytest.mark.parametrize("away", [[1, 3], [-2, -1]], ids=["two gaps", "the last segments"])
+def test_segments_return_one_by_one_after_the_recovery_point_was_lost(brokers, tmp_path, away):
+    cluster = brokers(2)
+    cluster.create_topic([1], {"segment.bytes": 4_096})
+    written = [[f"{batch}-{number}:{'m' * 200}" for number in range(18)] for batch in range(5)]
+    for records in written:
+        cluster.write(records)
+    cluster.stop(1)
+    segments = [cluster.segments(1)[index] for index in away]
+    for segment in segments:
+        segment.rename(tmp_path / segment.name)
+    checkpoint = cluster.nodes[1].data / "recovery-point-offset-checkpoint"
+    checkpoint.write_text("torn")
+    for segment in segments:
+        cluster.restart(1)
+        assert cluster.elected_leader() is None
+        cluster.stop(1)
+        (tmp_path / segment.name).rename(segment)
+    cluster.restart(1)
+    cluster.expect_records(OLD + [record for records in written for record in records])
+
+
 @pytest.mark.parametrize("role", ["leader", "follower"])
 def test_a_deletion_is_stored_where_only_the_first_segment_shows_it(brokers, role):
     """Broker 2 crashes between a retention and its checkpoint. Later, it is the only one to tell broker 1 of the deletion."""

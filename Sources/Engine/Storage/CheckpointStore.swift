@@ -45,7 +45,7 @@ final class CheckpointStore: Sendable {
   /// False if the directory was new, or its checkpoint files were deleted.
   let hadFiles: Bool
   let newLogs: NewLogsFile
-  private let hasLostRecoveryPoints: Bool
+  let hasLostRecoveryPoints: Bool
   private let disk: any DiskPort
   private let directory: String
   private let names: DirectoryNames

@@ -55,6 +55,14 @@ extension PartitionLog {
       leaderEpochs: epochs ?? LeaderEpochCache(), producers: ProducerTable(), snapshots: files.snapshots)
     let hasSegmentNotes: Bool = files.hasFirstSegmentFile || files.hasSegmentList
     let notedBase: Offset? = hasSegmentNotes ? try FirstSegmentFile.read(of: topicPartition, in: store) : nil
+    if files.hasSegmentList { try log.segmentList.read() }
+    // Without its recovery point, the list is all that shows how far the log was synced.
+    let isPointLost: Bool = store.checkpoints.hasLostRecoveryPoints || store.checkpoints.hasUnknownGaps(topicPartition)
+    let listedEnd: Offset? = isPointLost && !files.isBeingEmptied ? log.segmentList.listed(.log).last.map { $0 + 1 } : nil
+    let syncedEnd: Offset = max(recoveryPoint, listedEnd ?? .zero)
+    var isOpen: Bool = false
+    // The next attempt no longer knows that the point was lost, and would cut the log at a gap.
+    defer { if !isOpen, syncedEnd > recoveryPoint { store.checkpoints.setRecoveryPoint(syncedEnd, of: topicPartition) } }
     if mustHaveStart, !files.isBeingEmptied, let base = files.logs.first, let expected = notedBase.map({ max($0, checkpointedStart) }),
       expected < base
     {
@@ -66,14 +74,7 @@ extension PartitionLog {
     {
       throw .startMissing(path: directory, offsets: checkpointedStart..<base)
     }
-    if files.hasSegmentList { try log.segmentList.read() }
-    // Without its recovery point, the list is all that shows how far the log was synced.
-    let isPointLost: Bool =
-      store.checkpoints.hasUnknownGaps(topicPartition) || store.checkpoints.presumedSyncedEnd(of: topicPartition) > .zero
-    let listedEnd: Offset = isPointLost ? Offset(.max) : recoveryPoint
-    if let offsets = log.segmentList.missingOffsets(in: segments, from: checkpointedStart, syncedEnd: listedEnd) {
-      // So that the next start notices it too.
-      if recoveryPoint <= offsets.lowerBound { store.checkpoints.setRecoveryPoint(offsets.lowerBound + 1, of: topicPartition) }
+    if let offsets = log.segmentList.missingOffsets(in: segments, from: checkpointedStart, syncedEnd: syncedEnd) {
       // Even an only replica waits for its operator: a lost segment may have had the marker that aborted earlier records.
       if mustHaveStart || mustBeComplete { throw .startMissing(path: directory, offsets: offsets) }
       report.notices.append(.segmentsMissing(path: directory, offsets: offsets))
@@ -117,8 +118,8 @@ extension PartitionLog {
       log.segments.noteRecovered(from: max(recoveryPoint, log.segments.baseOffset), now: now)
     }
     report.wasClean = wasClean
-    if mustBeComplete, max(log.logEndOffset, checkpointedStart) < recoveryPoint {
-      throw .incomplete(path: directory, logEndOffset: log.logEndOffset, syncedOffset: recoveryPoint)
+    if mustBeComplete, max(log.logEndOffset, checkpointedStart) < syncedEnd {
+      throw .incomplete(path: directory, logEndOffset: log.logEndOffset, syncedOffset: syncedEnd)
     }
     if isRetry { try log.syncRetried() }
     log.start = LogStartOffsets(max(checkpointedStart, log.segments.baseOffset))
@@ -159,6 +160,7 @@ extension PartitionLog {
     report.notices += log.takeNotices()
     report.logEndOffset = log.logEndOffset
     store.endOpening(topicPartition)
+    isOpen = true
     return log
   }
 

@@ -80,8 +80,7 @@ final class MissingReplicas: Sendable {
 
   /// For the first attempt to open a log that was found.
   func needsAtStart(_ partition: PartitionImage, in image: MetadataImage) -> LogNeeds {
-    let hasOtherLeader: Bool = partition.hasLeader && partition.leader != self.node.config.nodeID
-    return LogNeeds(mustBeComplete: self.isElectable(partition, in: image), mayStartOver: hasOtherLeader || self.isLost(partition))
+    LogNeeds(mustBeComplete: self.isElectable(partition, in: image), mayStartOver: self.mayStartOver(partition))
   }
 
   /// For a later attempt.
@@ -89,7 +88,7 @@ final class MissingReplicas: Sendable {
     of name: TopicPartition, _ topicID: KafkaUUID, _ partition: PartitionImage, after past: ReplicaPast, in image: MetadataImage
   ) -> LogNeeds {
     switch past {
-    case .released: return LogNeeds(mayStartOver: self.isLost(partition))
+    case .released: return LogNeeds(mayStartOver: self.mayStartOver(partition))
     // Its leader remembers how far it had come, until the broker registers again. A shorter log could join the ISR on that.
     case .served: return LogNeeds(mustExist: true, mustBeComplete: true)
     case .unopened:
@@ -102,7 +101,10 @@ final class MissingReplicas: Sendable {
     !self.node.environment.makes(.recreatesMissingReplicas) && self.verdict(on: partition, log: .lost, in: image) != .open
   }
 
-  private func isLost(_ partition: PartitionImage) -> Bool { partition.directory(of: self.node.config.nodeID) == .lostDirectory }
+  private func mayStartOver(_ partition: PartitionImage) -> Bool {
+    let own: NodeID = self.node.config.nodeID
+    return partition.hasLeader && partition.leader != own || partition.directory(of: own) == .lostDirectory
+  }
 
   /// Holds a replica whose log was found, but lacks records. Nil for any other error.
   func hold(_ name: TopicPartition, _ topicID: KafkaUUID, ifIncomplete error: StorageError, isElectable: Bool) -> HeldReplica? {

@@ -54,7 +54,7 @@ def expect_records(cluster, expected):
     assert list(dict.fromkeys(found)) == expected
 
 
-@pytest.mark.parametrize(("dynamic", "lost"), [(True, "directory"), (False, "segments")])
+@pytest.mark.parametrize(("dynamic", "lost"), [(True, "directory"), (True, "all metadata"), (False, "segments")])
 def test_a_voter_without_its_log_elects_no_outdated_controller(start_three, dynamic, lost):
     cluster = start_three(dynamic)
     current = cluster.controller()
@@ -66,8 +66,11 @@ def test_a_voter_without_its_log_elects_no_outdated_controller(start_three, dyna
     cluster.nodes[emptied].kill()
     cluster.nodes[current].kill()
     metadata = cluster.nodes[emptied].data / METADATA
-    if lost == "directory":
+    if lost != "segments":
         shutil.rmtree(metadata)
+    if lost == "all metadata":
+        for file in metadata.parent.glob("apus-metadata-*"):
+            file.unlink()
     for file in metadata.glob("0*"):
         file.unlink()
     cluster.nodes[emptied].spawn()
@@ -111,6 +114,24 @@ def test_the_first_node_does_not_lead_from_a_snapshot_in_which_it_is_the_only_vo
     write(cluster, 2, NEW)
     for file in set(metadata.glob("0*")) - set(metadata.glob("*.checkpoint")):
         file.unlink()
+    first.start()
+    expect_records(cluster, OLD + NEW)
+    assert all(node.is_running for node in cluster.nodes.values())
+
+
+def test_the_first_node_is_restored_from_before_the_others_joined(tmp_path, request):
+    # It asks the others for one election timeout.
+    cluster = Cluster(tmp_path, 3, SETTINGS | JOINING | {"controller.quorum.election.timeout.ms": 2_000}, dynamic=True)
+    request.addfinalizer(cluster.end)
+    first = cluster.nodes[1].start()
+    assert first.stop() == 0
+    backup = shutil.copytree(first.data, tmp_path / "backup")
+    start_all(cluster)
+    create_and_write(cluster, [2, 3, 1])
+    assert first.stop() == 0
+    write(cluster, 2, NEW)
+    shutil.rmtree(first.data)
+    backup.rename(first.data)
     first.start()
     expect_records(cluster, OLD + NEW)
     assert all(node.is_running for node in cluster.nodes.values())

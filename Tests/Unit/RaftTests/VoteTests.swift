@@ -96,7 +96,7 @@ struct VoteTests {
     }
     #expect(replica.ask(.vote(Replica.vote(2, 4, log: (3, 9))))?.body == .vote(isGranted: false))
     #expect(replica.ask(.beginQuorum(Replica.begin(2, 4)))?.status.error == .brokerNotAvailable)
-    #expect(replica.calls.map { if case .fetch(let fetch) = $0.request { fetch.replica.node } else { nil } } == [NodeID.none])
+    #expect(replica.calls.allSatisfy { if case .fetch(let fetch) = $0.request { fetch.replica.node == NodeID.none } else { false } })
     let controls = [ControlEntry.kraftVersion(.dynamicVoters), .voters(Replica.voters([1, 2, 3]))]
     let run = Replica.run(0, 2, term: 4, controls: controls.enumerated().map { PlacedControl(index: LogIndex(Int64($0)), entry: $1) })
     let (status, body) = Replica.fetched(2, 4, watermark: 2, .entries(run))
@@ -114,6 +114,21 @@ struct VoteTests {
     replica.take(.timerFired)
     replica.sync()
     #expect((replica.machine.role == .leader) == !areOutdated)
+  }
+
+  @Test("An only voter asks its other bootstrap servers, and does not lead if one is in a later term", arguments: [Int32(1), 2])
+  func restoredOnlyVoter(term: Int32) throws {
+    var replica = Replica(1, state: HardState(term: Term(1)), log: Replica.log([(1, 3)], voters: [1])) {
+      $0.bootstrapServers = [Replica.address(1), Replica.address(2)]
+    }
+    replica.take(.timerFired)
+    let search = try #require(replica.calls.first)
+    replica.take(.answer(search.id, IncomingAnswer(QuorumStatus(error: .notLeaderOrFollower, term: Term(term)), .status)))
+    for _ in 0..<50 {
+      replica.sync()
+      replica.pass(.milliseconds(100))
+    }
+    #expect((replica.machine.role == .leader) == (term == 1))
   }
 
   @Test("Of five voters, three must name a leader before a newcomer follows it", arguments: [true, false])

@@ -29,7 +29,8 @@ extension RaftMachine {
     }
     // No leader announces itself to an observer, whose broker would be fenced while it waits for a silent voter. A late response counts.
     if self.search.call != nil { self.search.next += 1 }
-    self.search.askAt = known.count > 1 && !self.isVoter ? self.now + self.keepAliveInterval + self.networkAllowance : .distantFuture
+    let isUnannounced: Bool = !self.isVoter || self.otherVoters.isEmpty
+    self.search.askAt = known.count > 1 && isUnannounced ? self.now + self.keepAliveInterval + self.networkAllowance : .distantFuture
     let destination = known[self.search.next % known.count]
     // Without a name: a replica says by a fetch what it has on disk, and not all of its log need be.
     self.search.call = self.call(destination, .search, .fetch(self.fetchRequest(by: ReplicaKey(.none), waitMax: .zero)))

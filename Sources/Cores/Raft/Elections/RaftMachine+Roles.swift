@@ -12,8 +12,9 @@ extension RaftMachine {
       return self.resumeCandidacy()
     }
     #endif
+    if self.isNewcomer, self.mayHaveUnknownVoters { self.config.hasOutdatedVoters = true }
     if self.mayStand, self.isVoter, self.otherVoters.isEmpty {
-      return self.becomePreCandidate(.noLeader)
+      return self.mayHaveUnknownVoters ? self.becomeUnattached(self.term, .started) : self.becomePreCandidate(.noLeader)
     }
     guard let leader = self.hardState.leader else { return self.becomeUnattached(self.term, .started) }
     if leader == local.node { return self.becomeResigned(.restarted, successors: []) }

@@ -8,6 +8,11 @@ extension RaftMachine {
   var isVoter: Bool { self.log.voters.contains(self.config.local) }
   /// Whether the voters can change, and this replica is not the only one.
   public var hasDynamicPeers: Bool { self.log.version >= .dynamicVoters && !self.otherVoters.isEmpty }
+  /// An only voter that knows other controllers may have been restored from before they joined. It asks them before it stands.
+  var mayHaveUnknownVoters: Bool {
+    self.isVoter && self.otherVoters.isEmpty && self.log.endIndex > .zero && self.config.leadership == .votes
+      && self.config.bootstrapServers.contains { $0 != self.config.voter.address(at: self.config.listener) }
+  }
   /// Whether a newcomer can tell whom it has to hear from.
   var knowsOtherVoters: Bool { self.isVoter && !self.config.hasOutdatedVoters }
   /// Whether this replica may begin an election. A snapshot that is about to take the log's place must not do so under a leader.

@@ -111,10 +111,7 @@ public struct RaftMachine: Sendable, Equatable {
     self.now = now
     self.hardState = hardState
     self.isNewcomer = hardState.isNewcomer
-    // In a dynamic quorum, it has to follow a leader before it knows whom to ask.
-    let isStatic: Bool = log.version < .dynamicVoters && !log.voters.isEmpty && !config.hasOutdatedVoters
-    let knowsTerm: Bool = isStatic && (hardState.leader != nil || hardState.votedFor != nil)
-    self.termSurvey = hardState.isNewcomer && !knowsTerm ? TermSurvey() : nil
+    self.termSurvey = hardState.isNewcomer ? TermSurvey() : nil
     self.conflicts = ConflictDetector(hardState)
     #if APUS_MUTANTS
     self.mutants = mutants

@@ -65,7 +65,8 @@ extension RaftDriver {
       }
       // Its directory ID is the same, so a dynamic quorum too takes it for the voter that had those records.
       let committed: CommittedOffsetFile = CommittedOffsetFile(disk: environment.disk, logDirectory: store.path)
-      let hasLostRecords: Bool = config.isController && summary.endIndex < committed.read()?.index ?? .zero
+      let mayHaveVoted: Bool = summary.endIndex == .zero && summary.voters.isEmpty && (!config.mayBootstrap || committed.hasDynamicPeers)
+      let hasLostRecords: Bool = config.isController && (mayHaveVoted || summary.endIndex < committed.read()?.index ?? .zero)
       // An earlier release did not note its peers.
       let mayHavePeers: Bool =
         (summary.version >= .dynamicVoters || summary.voters.isEmpty)

@@ -180,6 +180,8 @@ REGRESSIONS = [
     (9359375, "--nodes 3 --seconds 75 --faults all --load varied --conditions log-dirs,retention,share-groups"),
     # The checker slowed the disk of a broker that had only idle partitions, and expected its demotion.
     (9369150, "--nodes 3 --seconds 45 --roles separate --faults all --load varied --conditions changes,leader-policy,racks,tiered-storage"),
+    # A disk returned with an old log, and the copy that had replaced it was taken for half a move.
+    (9371108, "--nodes 3 --seconds 30 --faults all --load varied --conditions changes,mistakes,tiered-storage"),
     # The voters of a new quorum took 1.9 s for a sync, and refused the repeated request for a vote that they had granted.
     (9359367, "--nodes 5 --seconds 26 --faults all --load varied --conditions slow-sync"),
 ]

@@ -182,6 +182,9 @@ REGRESSIONS = [
     (9369150, "--nodes 3 --seconds 45 --roles separate --faults all --load varied --conditions changes,leader-policy,racks,tiered-storage"),
     # A disk returned with an old log, and the copy that had replaced it was taken for half a move.
     (9371108, "--nodes 3 --seconds 30 --faults all --load varied --conditions changes,mistakes,tiered-storage"),
+    # The checker's spike came 1.4 s after the same disk had been slow for 8 s, and the two added up.
+    (9372648, "--nodes 3 --seconds 26 --faults all --load mixed "
+              "--conditions adopted,floating-addresses,leader-policy,log-dirs,security,telemetry"),
     # The voters of a new quorum took 1.9 s for a sync, and refused the repeated request for a vote that they had granted.
     (9359367, "--nodes 5 --seconds 26 --faults all --load varied --conditions slow-sync"),
 ]

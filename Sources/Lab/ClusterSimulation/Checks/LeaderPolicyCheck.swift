@@ -19,13 +19,14 @@ struct LeaderPolicyCheck {
 
   private var cluster: SimCluster { self.simulation.cluster }
   private var restrictions: [LeaderRestriction] { self.cluster.metadataCheck.newest?.restrictions.all ?? [] }
+  private var troubled: SimNode { self.cluster.brokers[Int(self.cluster.seed % UInt64(self.cluster.brokers.count))] }
   private var hasDemoted: Bool { self.restrictions.contains { $0.demotion != nil } }
   private var partitions: [PartitionImage] { self.cluster.metadataCheck.newest?.topicsByName.flatMap { $0.partitions } ?? [] }
 
   /// Slows one broker's disk during the random faults, so that they hit a cluster with a demoted broker.
   func beginTrouble() {
     guard self.cluster.plan.runsLeaderPolicy else { return }
-    self.slow(self.cluster.brokers[Int(self.cluster.seed % UInt64(self.cluster.brokers.count))], .disk, for: self.cluster.plan.trouble)
+    self.slow(self.troubled, .disk, for: self.cluster.plan.trouble)
   }
 
   func checkInvariants(_ image: MetadataImage) {
@@ -43,6 +44,10 @@ struct LeaderPolicyCheck {
     var fault = Fault.allCases[Int(cluster.seed % 3)]
     // With `flush.policy=os`, no write waits for the disk.
     if fault == .disk, cluster.plan.topics[0].flushPolicy == "os" { fault = .link }
+    // An intermittent fault adds up, so the evidence of the first one has to fade before this counts as a spike.
+    if victim.id == self.troubled.id, fault == .disk {
+      guard simulation.advance(by: .seconds(5)), self.settle(within: cluster.plan.healing) else { return }
+    }
     self.slow(victim, fault, for: .seconds(2))
     guard self.expectNoMoves(for: .seconds(8), "a spike of 2 s") else { return }
     for node in cluster.nodes { self.slow(node, .disk, for: .seconds(10)) }

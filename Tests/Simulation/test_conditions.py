@@ -185,6 +185,8 @@ REGRESSIONS = [
     # The checker's spike came 1.4 s after the same disk had been slow for 8 s, and the two added up.
     (9372648, "--nodes 3 --seconds 26 --faults all --load mixed "
               "--conditions adopted,floating-addresses,leader-policy,log-dirs,security,telemetry"),
+    # The power failed while a new log was emptied, and its line in apus-new-logs kept it offline.
+    (9373957, "--nodes 3 --seconds 26 --faults all --load mixed --conditions share-groups,tiered-storage,tokens"),
     # The voters of a new quorum took 1.9 s for a sync, and refused the repeated request for a vote that they had granted.
     (9359367, "--nodes 5 --seconds 26 --faults all --load varied --conditions slow-sync"),
 ]

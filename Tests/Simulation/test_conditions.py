@@ -191,7 +191,12 @@ REGRESSIONS = [
     (9359367, "--nodes 5 --seconds 26 --faults all --load varied --conditions slow-sync"),
 ]
 # The same for bugs that are not fixed.
-UNFIXED = []
+UNFIXED = [
+    # A stopped broker's log is deleted while its addition to the ISR is pending. The checker then expects the log on its disk.
+    (9373596, "--nodes 5 --seconds 75 --faults all --load varied --conditions changes,log-dirs,new-addresses"),
+    # A replica does not open, and then its log directory fails. The broker holds it as missing instead of naming that directory.
+    (9373764, "--nodes 3 --seconds 30 --roles separate --faults all --load varied --conditions changes,log-dirs"),
+]
 
 
 def sim(options):

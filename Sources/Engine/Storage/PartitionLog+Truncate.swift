@@ -114,8 +114,8 @@ extension PartitionLog {
     try self.beginTruncation()
     try self.lowerCheckpoints(end: offset, recoveryPoint: .zero)
     // A power loss may now leave no segment, and that must not pass for missing files.
-    _ = self.store.checkpoints.newLogs.remove(self.topicPartition)
-    try onDisk { () throws(DiskError) in try self.store.checkpoints.newLogs.write() }
+    let newLogs: NewLogsFile = self.store.checkpoints.newLogs
+    if newLogs.remove(self.topicPartition) { try onDisk { () throws(DiskError) in try newLogs.write() } }
     let summary = self.isTiered || self.start.keepsSummary ? RemoteLogSummary(startingAt: offset) : nil
     do {
       self.segmentList.invalidate()

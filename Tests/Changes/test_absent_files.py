@@ -149,6 +149,19 @@ def test_a_move_has_taken_only_the_first_segment(brokers, disk, is_copied):
     expect_everything(cluster)
 
 
+def test_half_a_move_to_a_disk_that_has_replaced_another(brokers):
+    cluster = with_two_disks(brokers)
+    source, target = write_and_crash(cluster, disk=0), cluster.disks[1] / LOG
+    shutil.rmtree(cluster.disks[1])
+    cluster.disks[1].mkdir()
+    move_files(source, target, staying=set(source.iterdir()) - set(source.glob(f"{0:020}.*")))
+    cluster.restart(1)
+    assert "finish it in the same direction" in cluster.nodes[1].log_text()
+    cluster.stop(1)
+    move_files(source, target)
+    expect_everything(cluster)
+
+
 def test_deleted_records_stay_deleted_beside_an_empty_source_directory(brokers):
     cluster = with_two_disks(brokers)
     write_and_crash(cluster)

@@ -89,12 +89,14 @@ public struct MovedLog {
   /// Throws if an unfinished move has taken records out of the log's directory, whichever of the two directories this is.
   ///
   /// - Parameter assigned: the directory where the controller knows the log to be. The broker itself has put it there.
-  public func requireWhole(topicID: KafkaUUID, assigned: LogDirectory?) throws(StorageError) {
+  /// - Parameter swappedPaths: these had another disk in the last run. One that is back has an old log, beside the copy that replaced it.
+  public func requireWhole(topicID: KafkaUUID, assigned: LogDirectory?, swappedPaths: [String]) throws(StorageError) {
     for other in self.others where (try? other.disk.kind(of: other.directory(of: self.partition))) != nil {
       let pair: [LogDirectory] = [self.store, other]
       // A directory that remembers the partition was its home once, so its log may just be old.
       let homes: [LogDirectory] = pair.filter { $0.checkpoints.lists(self.partition) || $0.namesTopic(topicID, of: self.partition) }
       guard homes.count == 1, let target = pair.first(where: { $0 !== homes[0] }), target !== assigned,
+        !swappedPaths.contains(homes[0].path),
         pair.allSatisfy({ Self.mayHoldLog(of: topicID, try? $0.owner(of: self.partition)) }),
         try self.lacksFiles(homes[0], of: target)
       else { continue }

@@ -32,10 +32,9 @@ final class StrayLogs: Sendable {
         let assigned = assignment.directory(of: self.node.config.nodeID)
         do throws(StorageError) {
           var objection = try Self.objection(to: partition, in: directory, of: id)
-          // A disk that is back may have an old log, beside the copy that was made while it was away.
-          if objection == nil, assignment.isReplica(self.node.config.nodeID), self.directories.replaced.isEmpty {
+          if objection == nil, assignment.isReplica(self.node.config.nodeID) {
             try MovedLog(partition, in: directory.store, others: self.others(than: directory).map(\.store))
-              .requireWhole(topicID: id, assigned: self.directories[assigned]?.store)
+              .requireWhole(topicID: id, assigned: self.directories[assigned]?.store, swappedPaths: self.directories.replaced.map(\.path))
           }
           // A move from one to the other was interrupted, or could not remove what it had moved: that may be old by now.
           let twin = "the partition also exists in another log directory"

@@ -69,12 +69,20 @@ def test_a_cancellation_does_not_count_the_rack_of_an_elr_member(brokers):
     cluster.create_topic([1, 2, 3], {"min.insync.replicas": 2, "min.insync.racks": 2})
     cluster.pause(5)
     cluster.reassign(1, 5, 4)
-    cluster.wait_for_isr(1, 2, 3, 4)
-    cluster.wait_for_heartbeats(1)
-    cluster.pause(3)
-    cluster.pause(4)
-    requests.produce(cluster.nodes[1], ["filler:x"], acks=1)
-    cluster.wait_for_isr(1, 2)
+
+    def do_both_become_eligible():
+        """One that leaves the ISR a moment before the other does not."""
+        for number in cluster.paused - {5}:
+            cluster.resume(number)
+        cluster.wait_for_isr(1, 2, 3, 4)
+        cluster.wait_for_heartbeats(1)
+        cluster.pause(3)
+        cluster.pause(4)
+        requests.produce(cluster.nodes[1], ["filler:x"], acks=1)
+        cluster.wait_for_isr(1, 2)
+        return set(cluster.partition().eligible_leader_replicas) == {3, 4}
+
+    cluster.wait_for(do_both_become_eligible, "brokers 3 and 4 are in the ELR")
     cluster.kill(3)
     assert requests.reassign(cluster.informed, None) == "INVALID_REPLICA_ASSIGNMENT"
 

@@ -30,7 +30,7 @@ def test_a_start_reads_what_came_after_the_full_segments(start, topic):
     apus("produce", topic, "--bootstrap", running.address, input="".join(f"{n:08d}" + "x" * 1015 + "\n" for n in range(30_000)))
     # In the background: the syncs, the checkpoints, and their file.
     deadline = time.monotonic() + 30
-    while checkpointed(running, topic) <= 26_000:
+    while checkpointed(running, topic) <= 27_000:
         assert time.monotonic() < deadline, "the recovery point does not follow the full segments"
         time.sleep(0.1)
     running.kill()

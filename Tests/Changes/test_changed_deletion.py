@@ -6,6 +6,7 @@ import pytest
 
 import single_requests as requests
 from changing_cluster import HOUR_MS, NEW, OLD, SMALL_SEGMENTS, happens_within
+from compacted_backups import store_settings
 from Harness.slow_sync import SlowDisk
 from single_requests import GROUP, TOPIC
 
@@ -81,6 +82,23 @@ def test_a_time_limit_is_raised_while_a_replica_has_late_metadata(brokers, late,
     give_time_to_delete(cluster, late)
     cluster.deliver_metadata()
     expect_deletion_only_when_due(cluster, key)
+
+
+@pytest.mark.parametrize("is_tiered", [False, True])
+def test_retention_is_raised_while_the_leader_is_cut_off_with_a_lease(brokers, tmp_path, is_tiered):
+    cluster = brokers(2, store_settings(tmp_path) if is_tiered else None)
+    cluster.create_topic([1, 2], {"retention.bytes": 20_000, "segment.bytes": 4_096, "remote.storage.enable": str(is_tiered).lower()})
+    cluster.wait_for_heartbeats()
+    cluster.hold_heartbeats(LEADER)
+    cluster.delay_metadata(LEADER)
+    cluster.alter("retention.bytes", -1)
+    more = [f"more-{number}:{'m' * 3_000}" for number in range(10)]
+    for record in more:
+        cluster.write([record])
+    give_time_to_delete(cluster, LEADER)
+    cluster.release_heartbeats()
+    cluster.deliver_metadata()
+    cluster.expect_records(OLD + more)
 
 
 @pytest.mark.long

@@ -84,6 +84,7 @@ public struct TieringMachine: Sendable {
   private var localStartAtLoad: Offset = .zero
   private var generation: Int64 = 0
   private var unconfirmedStart: (localStart: Offset, at: Instant)?
+  private var expiry: PendingExpiry = PendingExpiry()
   /// When the revision of `manifest` was first read or written.
   private var manifestAt: Instant = .origin
   private var wantsLoad: Bool = false
@@ -178,6 +179,7 @@ public struct TieringMachine: Sendable {
 
   private mutating func tick(_ log: inout LocalLog, _ now: Instant, _ effects: inout [Effect]) {
     self.sweeps.tick()
+    var expiry: PendingExpiry = exchange(&self.expiry, with: PendingExpiry())
     if log.config.deletesRemoteLog {
       // A follower must not rely on it if tiering is enabled again.
       if log.role == .follower { (self.manifest, self.loadedEpoch, self.check) = (nil, nil, UploadCheck()) }
@@ -190,7 +192,12 @@ public struct TieringMachine: Sendable {
     }
     self.unconfirmedStart = nil
     if case .leader(let epoch) = log.role {
-      if log.config.backup == nil { Self.advanceStart(of: &log, to: log.retentionEnd(self.manifest), &effects) }
+      if log.config.backup == nil {
+        let end: Offset = log.retentionEnd(self.manifest)
+        let start: Offset = expiry.confirm(upTo: end, logStart: log.lineage.start, confirmedAt: log.configConfirmedAt, now: now)
+        Self.advanceStart(of: &log, to: start, &effects)
+        self.expiry = expiry
+      }
       if self.schedule?.epoch != epoch { self.schedule = UploadSchedule(epoch: epoch, log, now: now) }
       let uploadedEnd: Offset = self.uploadedEnd(log)
       self.schedule?.update(log, uploadedEnd: uploadedEnd, now: now)

@@ -136,6 +136,16 @@ extension PartitionLog {
   /// Lets local retention count from now for the segments that a clock has dated later than `latest`. They would fill the disk until then.
   public mutating func noteTime(_ latest: Timestamp) { if self.isTiered { self.segments.noteTime(latest) } }
 
+  /// Up to where retention would delete a log that is not tiered. May read time indexes: on the background lane.
+  public mutating func expiredEnd(highWatermark: Offset, now: Timestamp) throws(StorageError) -> Offset {
+    try self.requireOnline()
+    let count: Int = RetentionRule.decide(
+      segments: try self.segments.summaries(withTimestamps: self.config.retentionAge != nil), logStartOffset: self.localLogStartOffset,
+      logEndOffset: self.logEndOffset, highWatermark: highWatermark, config: self.config, now: now
+    ).reasons.count
+    return count == 0 ? .zero : count < self.segments.count ? self.segments[count].baseOffset : self.logEndOffset
+  }
+
   /// Decides which segments retention no longer keeps. Nil if there are none. May read the time indexes of segments for the first
   /// time, and may roll the active segment: on the background lane. The ticket's `run` comes next, without the owner's lock.
   ///

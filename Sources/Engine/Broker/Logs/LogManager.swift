@@ -23,7 +23,7 @@ final class LogManager: Sendable {
   let format: LogFormatSwitch
   let rosters: DirectoryRosters
   let unsyncedTopics: UnsyncedTopics
-  private let isRetentionPostponed: Atomic<Bool> = Atomic(false)
+  private let postponedRetention: Mutex<Set<TopicIDPartition>> = Mutex([])
 
   init(node: NodeContext, cache: MetadataCache, quorum: RaftDriver, directories: ServedDirectories) {
     self.node = node
@@ -96,21 +96,24 @@ final class LogManager: Sendable {
     }
   }
 
-  private func applyRetention() {
-    var isPostponed: Bool = false
-    for partition in self.cache.catalog.hostedPartitions {
+  /// - Parameter keys: nil for all partitions.
+  private func applyRetention(to keys: Set<TopicIDPartition>? = nil) {
+    var waiting: [TopicIDPartition] = []
+    for partition in self.cache.catalog.hostedPartitions where keys?.contains(partition.key) ?? true {
       if self.node.isShuttingDown { return }
       let retention: LogRetention = LogRetention(partition)
-      isPostponed = isPostponed || retention.awaitsPermit
+      let lackedPermit: Bool = retention.awaitsPermit
       retention.run(self.remover)
+      if lackedPermit || retention.awaitsPermit { waiting.append(partition.key) }
     }
     self.reportNotices()
-    // The next regular check can be minutes away.
-    guard isPostponed, !self.isRetentionPostponed.exchange(true, ordering: .relaxed) else { return }
-    self.background.after(.seconds(1)) {
-      self.isRetentionPostponed.store(false, ordering: .relaxed)
-      self.applyRetention()
+    let isFirst: Bool = self.postponedRetention.withLock { postponed in
+      defer { postponed.formUnion(waiting) }
+      return postponed.isEmpty && !waiting.isEmpty
     }
+    // The next regular check can be minutes away.
+    guard isFirst else { return }
+    self.background.after(.seconds(1)) { self.applyRetention(to: self.postponedRetention.withLock { exchange(&$0, with: []) }) }
   }
 
   private static var noticeInterval: Duration { .seconds(15) }

@@ -74,6 +74,7 @@ final class Partition: Sendable {
     var tiering: PartitionTiering.State = .init()
     var mirror: MirrorTruncation.State = .init()
     var logStart: LogStartRecorder.State
+    var expiry: PendingExpiry = PendingExpiry()
     var unsynced: UnsyncedTopics.PartitionState = .init()
 
     init(log: PartitionLog, replica: ReplicaState<Waiter>, settings: PartitionSettings, sampler: CommitSampler) {

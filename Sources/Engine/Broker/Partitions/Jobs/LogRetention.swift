@@ -56,10 +56,9 @@ struct LogRetention: Sendable {
     if let start { self.partition.events.record(.recordsDeleted(self.partition.topicPartition, logStartOffset: start, cause: .retention)) }
   }
 
-  /// Whether this replica leads, and may expire no records at the moment.
+  /// Whether this replica leads, and needs a heartbeat before it may expire records.
   var awaitsPermit: Bool {
-    self.partition.surroundings.lease.deletionTime(self.partition.environment) == nil
-      && self.partition.state.withLock { $0.replica.isActiveLeader }
+    self.partition.state.withLock { $0.isInService && $0.replica.isActiveLeader && ($0.expiry.isWaiting || self.expiryTime($0) == nil) }
   }
 
   /// The time by which this replica may expire records; nil if it may not.
@@ -101,6 +100,8 @@ struct LogRetention: Sendable {
     var (expiryConfig, uploadedEnd): (LogConfig?, Offset) = (nil, .zero)
     let ticket = try self.partition.withAttachedLog { state throws(StorageError) -> RetentionTicket? in
       guard state.isInService else { return nil }
+      // In this order, so that a heartbeat in between confirms nothing that this replica lacks.
+      let confirmedAt: Instant = self.partition.surroundings.lease.confirmedAt
       let expiryTime: Timestamp? = self.expiryTime(state)
       if expiryTime != nil || state.log.isTiered { expiryConfig = state.log.config }
       let permitted: DeletionPermit.Time? = self.partition.surroundings.lease.deletionTime(self.partition.environment)
@@ -108,8 +109,14 @@ struct LogRetention: Sendable {
       var now: Timestamp = min(now, expiryTime ?? permitted?.earliest ?? now)
       if self.partition.environment.makes(.expiresRecordsEarly) { now = Timestamp(now.rawValue + 1_000) }
       uploadedEnd = self.uploadedEnd(state)
+      var (limit, expiry): (Offset, PendingExpiry) = (state.highWatermark, exchange(&state.expiry, with: PendingExpiry()))
+      if expiryTime != nil, !state.log.isTiered {
+        let (end, time): (Offset, Instant) = (try state.log.expiredEnd(highWatermark: limit, now: now), self.partition.environment.now())
+        limit = min(limit, expiry.confirm(upTo: end, logStart: state.log.logStartOffset, confirmedAt: confirmedAt, now: time))
+        state.expiry = expiry
+      }
       return try state.log.beginRetention(
-        highWatermark: state.highWatermark, uploadedEnd: uploadedEnd, now: now, isDiskFull: isDiskFull, expiresRecords: expiryTime != nil)
+        highWatermark: limit, uploadedEnd: uploadedEnd, now: now, isDiskFull: isDiskFull, expiresRecords: expiryTime != nil)
     }
     guard let ticket else { return nil }
     let isCheckpointed: Bool

@@ -58,7 +58,9 @@ package struct ElectionPreview {
       let answer = answers[node] ?? .unreachable("the replica was not queried")
       var candidate = Candidate(node: node, standing: Self.standing(of: node, partition), answer: answer)
       if let end = candidate.end {
-        let isSafe = [.leader, .inSync, .eligible].contains(candidate.standing)
+        // A damaged or restored disk can lack what an eligible replica once had.
+        let isShort: Bool = candidate.standing == .eligible && partition.leader == nil && end.offset < watermark ?? 0
+        let isSafe = [.leader, .inSync, .eligible].contains(candidate.standing) && !isShort
         candidate.lostCommitted = isSafe ? 0 : remoteEnd == -1 ? nil : watermark.map { max(0, $0 - max(end.offset, uploaded)) }
         candidate.lostInAll = reference.map { max(0, $0.offset - max(end.offset, uploaded)) }
       }
@@ -123,7 +125,7 @@ package struct ElectionPreview {
     case .unclean:
       if let leader = partition.leader { return "nothing: broker \(leader) is the leader" }
       let safe = candidates.filter { ($0.standing == .inSync || $0.standing == .eligible) && $0.end != nil }
-      if let first = safe.first { return "broker \(first.node) would become leader with no data loss" }
+      if let best = safe.min(by: { $0.lostInAll ?? 0 < $1.lostInAll ?? 0 }) { return Self.outcome(electing: best) }
       let there = candidates.filter { $0.end != nil }
       guard let longest = there.max(by: { Self.isShorter($0.end!, $1.end!) }) else { return "no replica responded" }
       let missing = candidates.filter { $0.end == nil }.map(\.node)
@@ -137,6 +139,13 @@ package struct ElectionPreview {
       }
       return "broker \(longest.node) has the longest log\(emptied.joined())\(rest)"
     }
+  }
+
+  private static func outcome(electing candidate: Candidate) -> String {
+    if let lost = candidate.lostCommitted, lost > 0 { return "broker \(candidate.node) is eligible, but lacks \(lost) committed record(s)" }
+    let clean: String = "broker \(candidate.node) would become leader with no data loss"
+    guard let cut = candidate.lostInAll, cut > 0 else { return clean }
+    return "\(clean), unless its disk was damaged or restored: it lacks \(cut) record(s) that another replica has"
   }
 
   /// A replica reads the manifest when it is asked, and knows the end a moment later.

@@ -173,7 +173,12 @@ import Testing
       lastKnownEligibleLeaderReplicas: [])
     let preview = ElectionPreview(self.id, partition, .unclean, answers: [1: self.end(120, 9, 100), 2: self.end(100, 9, 90)])
     #expect(preview.candidates.map(\.lostCommitted) == [0, 0] && preview.candidates[1].lostInAll == 20)
-    #expect(preview.outcome == "broker 2 would become leader with no data loss")
+    let caution = "unless its disk was damaged or restored: it lacks 20 record(s) that another replica has"
+    #expect(preview.outcome == "broker 2 would become leader with no data loss, \(caution)")
+    let equal = ElectionPreview(self.id, partition, .unclean, answers: [1: self.end(100, 9, 100), 2: self.end(100, 9, 90)])
+    #expect(equal.outcome == "broker 2 would become leader with no data loss")
+    let short = ElectionPreview(self.id, partition, .unclean, answers: [1: self.end(120, 9, 110), 2: self.end(100, 9, 90)])
+    #expect(short.candidates[1].lostCommitted == 10 && short.outcome == "broker 2 is eligible, but lacks 10 committed record(s)")
   }
 
   @Test func aPreferredElectionIsToldInWords() {

@@ -81,6 +81,46 @@ def test_an_only_replica_continues_without_its_first_segment(brokers):
     cluster.expect_records(OLD[30:])
 
 
+@pytest.mark.parametrize("remedy", ["put back", "give up"])
+def test_an_only_replica_of_a_compacted_topic_waits_for_its_first_segment(brokers, remedy):
+    cluster = with_segments(brokers, [1])
+    cluster.restart(1)
+    cluster.alter("min.compaction.lag.ms", HOUR_MS)
+    cluster.alter("cleanup.policy", "compact")
+    cluster.stop(1)
+    first = cluster.segments(1)[0]
+    content = first.read_bytes()
+    lose(first)
+    cluster.restart(1)
+    assert cluster.elected_leader() is None
+    if remedy == "give up":
+        cluster.apus("storage", "give-up", 1, "--all", "--yes")
+    else:
+        cluster.stop(1)
+        first.write_bytes(content)
+        cluster.restart(1)
+    cluster.expect_records(OLD[30:] if remedy == "give up" else OLD)
+
+
+@pytest.mark.parametrize("missing", [0, 1], ids=["first", "second"])
+@pytest.mark.parametrize("with_checkpoints", [False, True])
+def test_rescued_segments_do_not_pass_for_a_whole_log(brokers, missing, with_checkpoints):
+    cluster = with_segments(brokers, [1, 2])
+    segments = cluster.segments(1)
+    files = [segments[0].with_name("partition.metadata"), *segments[:missing], *segments[missing + 1:]]
+    if with_checkpoints:
+        files += cluster.nodes[1].data.glob("*-offset-checkpoint")
+    rescued = {file: file.read_bytes() for file in files}
+    cluster.replace_disk(1)
+    segments[0].parent.mkdir()
+    for file, content in rescued.items():
+        file.write_bytes(content)
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.stop(2)
+    cluster.expect_records(OLD)
+
+
 def test_segments_that_retention_has_deleted_are_not_missed(brokers):
     cluster = with_segments(brokers, [1, 2])
     cluster.restart(1)

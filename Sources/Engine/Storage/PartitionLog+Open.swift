@@ -23,10 +23,10 @@ extension PartitionLog {
   /// - Parameter topicID: of the topic it belongs to, written where the log's making did not come to it, or was never made durable.
   /// - Parameter forcesRecovery: checks the log even if its directory was closed cleanly.
   /// - Parameter mustBeComplete: throws `incomplete` if synced records are missing, and keeps the checkpoints that show it.
-  /// - Parameter mustHaveStart: throws `startMissing` if segments before its last one are gone.
+  /// - Parameter start: when it throws `startMissing` for segments that are gone.
   public static func open(
     in store: LogDirectory, topicPartition: TopicPartition, topicID: KafkaUUID? = nil, config: LogConfig, now: Timestamp,
-    forcesRecovery: Bool = false, mustBeComplete: Bool = false, mustHaveStart: Bool = false, report: inout RecoveryReport
+    forcesRecovery: Bool = false, mustBeComplete: Bool = false, start: StartCheck = .none, report: inout RecoveryReport
   ) throws(StorageError) -> PartitionLog {
     let placement = try store.locate(topicPartition)
     // Replaying would discard the entries of the missing segments.
@@ -63,20 +63,12 @@ extension PartitionLog {
     var isOpen: Bool = false
     // The next attempt no longer knows that the point was lost, and would cut the log at a gap.
     defer { if !isOpen, syncedEnd > recoveryPoint { store.checkpoints.setRecoveryPoint(syncedEnd, of: topicPartition) } }
-    if mustHaveStart, !files.isBeingEmptied, let base = files.logs.first, let expected = notedBase.map({ max($0, checkpointedStart) }),
-      expected < base
-    {
-      throw .startMissing(path: directory, offsets: expected..<base)
-    }
-    // A piece of a log has nothing that says where the log began.
-    if mustHaveStart, !hasSegmentNotes, !files.hasRemoteSummary, !files.isBeingEmptied, let base = files.logs.first,
-      checkpointedStart < base, try self.mayBePiece(topicPartition, in: store)
-    {
-      throw .startMissing(path: directory, offsets: checkpointedStart..<base)
+    if let offsets = try start.missingOffsets(of: topicPartition, in: store, files: files, notedBase: notedBase) {
+      throw .startMissing(path: directory, offsets: offsets)
     }
     if let offsets = log.segmentList.missingOffsets(in: segments, from: checkpointedStart, syncedEnd: syncedEnd) {
       // Even an only replica waits for its operator: a lost segment may have had the marker that aborted earlier records.
-      if mustHaveStart || mustBeComplete { throw .startMissing(path: directory, offsets: offsets) }
+      if start >= .replicated || mustBeComplete { throw .startMissing(path: directory, offsets: offsets) }
       report.notices.append(.segmentsMissing(path: directory, offsets: offsets))
     }
     if hasExternalSegment { log.durability.noteExternal() }
@@ -112,7 +104,7 @@ extension PartitionLog {
     if !wasClean {
       try log.recover(rebuildingEpochs: epochs == nil, report: &report)
       // An epoch may begin within the damage. As the leader, this log would then take a diverged one for its own beginning.
-      if epochs == nil, mustHaveStart, mustBeComplete, let offsets = report.damagedOffsets {
+      if epochs == nil, start >= .replicated, mustBeComplete, let offsets = report.damagedOffsets {
         throw .startMissing(path: directory, offsets: offsets)
       }
       log.segments.noteRecovered(from: max(recoveryPoint, log.segments.baseOffset), now: now)
@@ -173,12 +165,6 @@ extension PartitionLog {
         self.directory + "/" + LogFileName.partitionMetadata, with: PartitionMetadataFile.text(topicID: topicID), on: self.store.disk)
     }
     self.durability.requireSync(of: self.directory, in: self.store.path)
-  }
-
-  /// Whether the log came without its checkpoints, and no operator has accepted it.
-  private static func mayBePiece(_ partition: TopicPartition, in store: LogDirectory) throws(StorageError) -> Bool {
-    guard store.checkpoints.lists(partition) else { return try store.owner(of: partition) == .unknown }
-    return store.checkpoints.hasUnknownGaps(partition) && store.checkpoints.highWatermark(of: partition) == nil
   }
 }
 

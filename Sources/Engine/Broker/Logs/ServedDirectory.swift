@@ -161,6 +161,14 @@ final class ServedDirectories: Sendable {
   /// The partition is gone.
   func forget(_ partition: TopicPartition) { self.homes.withLock { $0[partition] = nil } }
 
+  /// A log directory that is offline, if the replica can be elected without catching up.
+  func offlinePath(thatMayHold image: PartitionImage, of node: NodeID) -> String? {
+    let electable: [NodeID] =
+      image.inSyncReplicas + image.eligibleLeaderReplicas + image.lastKnownEligibleLeaderReplicas + image.suspectReplicas
+    guard image.leaderEpoch.rawValue > 0, electable.contains(node) else { return nil }
+    return self.missing.first ?? self.forPartitions.first { $0.health.hasFailed }?.path
+  }
+
   /// What the partition's records were lost with, as it seems: the controller has noted a directory for it that is not there, and one of
   /// `log.dirs` could not be opened. To begin anew elsewhere would hide that.
   func loss(of partition: TopicPartition, assigned: KafkaUUID) -> StorageError? {

@@ -100,10 +100,7 @@ final class StrayLogs: Sendable {
   /// Throws if a replica that can be elected without catching up would start empty while a log directory is offline. Its log may have
   /// moved there before the controller learned of it, and an empty leader would make the other replicas truncate.
   func requireNoLogInFailedDirectory(_ name: TopicPartition, _ image: PartitionImage, home: ServedDirectory) throws(StorageError) {
-    let electable = image.inSyncReplicas + image.eligibleLeaderReplicas + image.lastKnownEligibleLeaderReplicas + image.suspectReplicas
-    guard image.leaderEpoch.rawValue > 0, electable.contains(self.node.config.nodeID),
-      let failed = self.directories.missing.first ?? self.directories.forPartitions.first(where: { $0.health.hasFailed })?.path
-    else { return }
+    guard let failed = self.directories.offlinePath(thatMayHold: image, of: self.node.config.nodeID) else { return }
     do throws(DiskError) {
       if try self.node.environment.disk.kind(of: home.store.directory(of: name)) != nil { return }
     } catch { throw .disk(error) }

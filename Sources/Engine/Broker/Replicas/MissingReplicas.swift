@@ -19,6 +19,8 @@ enum ReplicaPast: Sendable {
   case unopened
   /// It was held, and may now open with what it has.
   case released
+  /// The same, at an operator's request.
+  case givenUp
   case served
 }
 
@@ -29,6 +31,8 @@ struct LogNeeds: Sendable {
   var mustBeComplete: Bool = false
   /// Without its first segments, it may be set aside and copied again.
   var mayStartOver: Bool = false
+  /// An operator has accepted what it lacks.
+  var isGivenUp: Bool = false
 }
 
 /// Applies `MissingReplicaRule` to the replicas of a starting broker, and to those that open later.
@@ -67,6 +71,8 @@ final class MissingReplicas: Sendable {
           self.assignments.noteMove(of: TopicIDPartition(topic.id, name.partition), from: assigned, to: self.directories.home(of: name).id)
         }
         if verdict == .open { continue }
+        // The controller has forgotten its directory, which may be one that is offline.
+        if assigned == .lostDirectory, log == .new, self.directories.offlinePath(thatMayHold: partition, of: nodeID) != nil { continue }
         if verdict == .reportLost { self.assignments.tell(TopicIDPartition(topic.id, name.partition), isIn: .lostDirectory) }
         let home = log == .found ? self.directories.home(of: name).path : nil
         held[name] = HeldReplica(log: log, reason: self.reason(name, assigned, former: former, absent: absent), foundIn: home)
@@ -88,7 +94,7 @@ final class MissingReplicas: Sendable {
     of name: TopicPartition, _ topicID: KafkaUUID, _ partition: PartitionImage, after past: ReplicaPast, in image: MetadataImage
   ) -> LogNeeds {
     switch past {
-    case .released: return LogNeeds(mayStartOver: self.mayStartOver(partition))
+    case .released, .givenUp: return LogNeeds(mayStartOver: self.mayStartOver(partition), isGivenUp: past == .givenUp)
     // Its leader remembers how far it had come, until the broker registers again. A shorter log could join the ISR on that.
     case .served: return LogNeeds(mustExist: true, mustBeComplete: true)
     case .unopened:

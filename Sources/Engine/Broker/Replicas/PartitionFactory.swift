@@ -106,7 +106,7 @@ final class PartitionFactory: Sendable {
       log = try PartitionLog.open(
         in: directory.store, topicPartition: partition, topicID: topicID, config: settings.log,
         now: self.replicator.lease.timestamp(self.node.environment), mustBeComplete: needs.mustBeComplete,
-        mustHaveStart: image.assignedReplicas.count > 1, report: &report)
+        start: self.startCheck(of: partition, image, settings.log, needs), report: &report)
     } catch {
       if case .startMissing(_, let offsets) = error, !needs.mustBeComplete, needs.mayStartOver {
         let reason: String = "it lacks the segments of offsets \(offsets.lowerBound) to \(offsets.upperBound + -1), and is copied again"
@@ -125,6 +125,21 @@ final class PartitionFactory: Sendable {
     }
     let highWatermark = directory.store.checkpointedHighWatermark(of: partition)
     return self.partition(of: log, in: directory, topicID, image, settings, highWatermark: highWatermark)
+  }
+
+  private func startCheck(of name: TopicPartition, _ image: PartitionImage, _ config: LogConfig, _ needs: LogNeeds) -> StartCheck {
+    let own: NodeID = self.node.config.nodeID
+    guard image.assignedReplicas.count > 1 else {
+      // The first segments of these logs hold current state. Those of any log may be on a disk that is absent.
+      let holdsState: Bool = config.compaction != nil || TopicName.isInternal(name.topic)
+      return needs.mustBeComplete && (holdsState || !self.directories.former.isEmpty) ? .noted : .none
+    }
+    let assigned: KafkaUUID = image.directory(of: own)
+    let isRelocated: Bool = assigned.isReservedDirectory ? assigned == .lostDirectory : assigned != self.directories.home(of: name).id
+    // Compaction leaves gaps, so only a leader's copy is sure to be better.
+    let isReplaceable: Bool =
+      !needs.mustBeComplete && !needs.isGivenUp && (config.compaction == nil || image.hasLeader && image.leader != own)
+    return isRelocated && isReplaceable ? .relocated : .replicated
   }
 
   private func partition(

@@ -407,18 +407,20 @@ final class ReplicaManager: Sendable {
     guard self.cache.catalog.hasOfflinePartitions else { return }
     // No later than the image that names the sources, so that a source's restart cannot go unnoticed.
     let asked: MetadataImage = self.cache.catalog.image
-    _ = self.release { _, replica, key, image in self.missing.release(replica, key, in: image) }
+    _ = self.release(as: .released) { _, replica, key, image in self.missing.release(replica, key, in: image) }
     self.missing.permits.ask(in: asked) { self.refillHeldReplicas() }
   }
 
   /// Opens these held replicas with the log that was found, or an empty one. `done` receives those that were held.
   func giveUp(_ partitions: Set<TopicPartition>, done: @escaping @Sendable ([TopicPartition]) -> Void) {
     self.node.environment.submit(to: .partitions) {
-      done(self.release { name, _, _, _ in partitions.contains(name) && self.missing.giveUpStart(of: name) })
+      done(self.release(as: .givenUp) { name, _, _, _ in partitions.contains(name) && self.missing.giveUpStart(of: name) })
     }
   }
 
-  private func release(where isChosen: (TopicPartition, HeldReplica, TopicIDPartition, MetadataImage) -> Bool) -> [TopicPartition] {
+  private func release(
+    as past: ReplicaPast, where isChosen: (TopicPartition, HeldReplica, TopicIDPartition, MetadataImage) -> Bool
+  ) -> [TopicPartition] {
     let released = self.changing.withLock { _ -> [(topicID: KafkaUUID, name: TopicPartition)] in
       let catalog = self.cache.catalog
       var (released, topics, isAnyLeft): ([(topicID: KafkaUUID, name: TopicPartition)], [HostedTopic], Bool) = ([], [], false)
@@ -431,7 +433,7 @@ final class ReplicaManager: Sendable {
             isAnyLeft = true
             continue
           }
-          slots[Int(id.rawValue)] = .offline(canPass: true, past: .released)
+          slots[Int(id.rawValue)] = .offline(canPass: true, past: past)
           released.append((topic.id, name))
         }
         if released.count > countBefore { topics.append(topic.with(slots)) }

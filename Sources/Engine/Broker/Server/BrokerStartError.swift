@@ -25,7 +25,7 @@ public enum BrokerStartError: Error, Sendable, CustomStringConvertible {
         + "`apus cluster status`. If the rack is new, list all racks: `apus broker config --default --set cluster.racks=a,b,c`. "
         + "If the broker has moved, run `apus cluster unregister` for it first"
     case .membership(.registrationRefused(let error)): "the controller rejected this broker's registration: \(error)"
-    case .membership(.directoriesFailed): "a log directory failed, and the broker cannot run without it"
+    case .membership(.directoriesFailed): "the metadata log or a log directory failed, and the broker cannot run without it"
     case .membership(.registrationTimedOut(.noAnswer)):
       "no active controller responded within initial.broker.registration.timeout.ms"
     case .membership(.registrationTimedOut(.error(let error))):

@@ -19,6 +19,8 @@ public struct StoredLog: Sendable {
   private(set) var gapsEnd: Offset = .zero
   /// Some of them lie within a segment, where no crash leaves one.
   private(set) var hasInnerGaps: Bool = false
+  /// The offsets from the end of a segment's records to the next segment.
+  private(set) var lastGapBetweenSegments: Range<Offset>?
   public private(set) var isDamaged: Bool = false
   public private(set) var hasUnrelatedFiles: Bool = false
 
@@ -36,6 +38,9 @@ public struct StoredLog: Sendable {
         self.gapsEnd = header.nextOffset
         let first: Offset = header.nextOffset + -Int64(header.recordCount)
         self.hasInnerGaps = self.hasInnerGaps || !batches.segments.contains { $0.baseOffset == first }
+        if let base = batches.segments.last(where: { $0.baseOffset <= header.baseOffset })?.baseOffset, base > expected {
+          self.lastGapBetweenSegments = expected..<base
+        }
       }
       self.startOffset = self.startOffset ?? header.baseOffset
       self.endOffset = header.nextOffset
@@ -44,7 +49,7 @@ public struct StoredLog: Sendable {
       if !header.attributes.isControl { self.recordCount += Int64(header.recordCount) }
     }
     if let last: Offset = batches.segments.last?.baseOffset, last > self.endOffset {
-      if batches.segments.count > 1 { self.gapsEnd = last }
+      if batches.segments.count > 1 { (self.gapsEnd, self.lastGapBetweenSegments) = (last, self.endOffset..<last) }
       self.endOffset = last
     }
     self.isDamaged = batches.hasSkippedDamage

@@ -141,8 +141,8 @@ struct OfflineOptions: ParsableArguments {
     var report: RecoveryReport = RecoveryReport(topicPartition: partition, wasClean: true, recoveryPoint: .zero)
     // Otherwise it would overwrite the checkpoints from which the broker learns that records are missing.
     var log: PartitionLog = try PartitionLog.open(
-      in: store, topicPartition: partition, config: config, now: now, mustBeComplete: true, mustHaveStart: !history.isOfSingleNode,
-      report: &report)
+      in: store, topicPartition: partition, config: config, now: now, mustBeComplete: true,
+      start: history.isOfSingleNode ? .noted : .replicated, report: &report)
     for notice in report.notices { StandardError.line("\(notice)") }
     let highWatermark: Offset = min(store.checkpointedHighWatermark(of: partition) ?? .zero, log.logEndOffset)
     let committedEnd: Offset = history.isOfSingleNode ? log.logEndOffset : highWatermark

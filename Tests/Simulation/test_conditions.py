@@ -189,14 +189,16 @@ REGRESSIONS = [
     (9373957, "--nodes 3 --seconds 26 --faults all --load mixed --conditions share-groups,tiered-storage,tokens"),
     # The voters of a new quorum took 1.9 s for a sync, and refused the repeated request for a vote that they had granted.
     (9359367, "--nodes 5 --seconds 26 --faults all --load varied --conditions slow-sync"),
+    # A stopped broker's log was deleted while its addition to the ISR was pending, and the checker expected the log on its disk.
+    (9373596, "--nodes 5 --seconds 75 --faults all --load varied --conditions changes,log-dirs,new-addresses"),
+    # A replica did not open, and then its log directory failed. The broker held it as missing instead of naming that directory.
+    (9373764, "--nodes 3 --seconds 30 --roles separate --faults all --load varied --conditions changes,log-dirs"),
+    (9374967, "--nodes 3 --seconds 45 --roles separate --faults all --load mixed --conditions changes,floating-addresses,log-dirs"),
+    # Two replicas continued the only suspect's log in different ways, and the simulated operator did not choose.
+    (9374804, "--nodes 3 --seconds 45 --roles separate --faults all --load varied --conditions changes,retention,telemetry"),
 ]
 # The same for bugs that are not fixed.
-UNFIXED = [
-    # A stopped broker's log is deleted while its addition to the ISR is pending. The checker then expects the log on its disk.
-    (9373596, "--nodes 5 --seconds 75 --faults all --load varied --conditions changes,log-dirs,new-addresses"),
-    # A replica does not open, and then its log directory fails. The broker holds it as missing instead of naming that directory.
-    (9373764, "--nodes 3 --seconds 30 --roles separate --faults all --load varied --conditions changes,log-dirs"),
-]
+UNFIXED = []
 
 
 def sim(options):

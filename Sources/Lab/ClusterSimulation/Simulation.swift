@@ -134,7 +134,10 @@ public struct Simulation {
       let coverage: Coverage = self.board.coverage
       // An operator who lowers a minimum, turns the ELR off or unregisters a broker can leave any partition to one replica.
       let isAnyExpected: Bool = self.cluster.plan.hasChanges && coverage[.newDisk] + coverage[.unregistrationAsked] > 0
-      self.cluster.admin.electForOrphans(in: image, isAnyExpected: isAnyExpected) { self.cluster.node($0)?.path(ofDirectory: $1) == nil }
+      let forked: [TopicPartition] = [ChangeCheck.partition].filter { PartitionCheck.isForked($0, in: image, of: self.cluster) }
+      self.cluster.admin.electForOrphans(in: image, isAnyExpected: isAnyExpected, forked: forked) {
+        self.cluster.node($0)?.path(ofDirectory: $1) == nil
+      }
     }
   }
 

@@ -231,7 +231,9 @@ final class ChangeCheck: Sendable {
         self.strikeOff(missingFrom: leader, in: partition.uncleanLeaderEpoch, &state)
       }
       if partition.leaderEpoch < state.lossEpoch { return }
-      state.lostLogs.removeAll { partition.hasLeader && partition.inSyncReplicas.contains($0) }
+      // A proposal from before the loss can add a broker that is still stopped.
+      let running: [NodeID] = holdings.filter(\.isCurrent).map(\.node.id)
+      state.lostLogs.removeAll { partition.hasLeader && partition.inSyncReplicas.contains($0) && running.contains($0) }
       let members: [NodeID] = self.members(of: partition, topicID).filter { !state.lostLogs.contains($0) }
       for holding in holdings where members.contains(holding.node.id) && !holding.node.isDiskNew {
         self.checkDurable(holding.node, state)

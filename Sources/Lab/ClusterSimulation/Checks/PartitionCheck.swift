@@ -56,6 +56,20 @@ enum PartitionCheck {
     }
   }
 
+  /// Whether only suspects are left, and two replicas continue the longest of their logs in different ways. Either may have what was
+  /// committed, so an operator has to choose.
+  static func isForked(_ name: TopicPartition, in image: MetadataImage, of cluster: SimCluster) -> Bool {
+    guard let partition = image.topic(name.topic)?[name.partition], !partition.hasLeader, !partition.suspectReplicas.isEmpty,
+      (partition.inSyncReplicas + partition.eligibleLeaderReplicas).allSatisfy(partition.suspectReplicas.contains)
+    else { return false }
+    func log(of node: NodeID) -> DiskLog? { cluster.node(node)?.logs.read(name, durable: false, allowsGaps: true) }
+    let end: Offset = partition.suspectReplicas.compactMap { log(of: $0)?.endOffset }.max() ?? .zero
+    let later: [DiskLog.Batch] = partition.assignedReplicas.flatMap { log(of: $0)?.batches ?? [] }.filter { $0.nextOffset > end }
+    return later.contains { one in
+      later.contains { $0.epoch != one.epoch && $0.baseOffset < one.nextOffset && one.baseOffset < $0.nextOffset }
+    }
+  }
+
   /// Whether the replica's broker lives and has its log directory. Where that is not known, it is taken to be fine.
   private static func isThere(_ node: NodeID, _ partition: PartitionImage, _ image: MetadataImage) -> Bool {
     guard let broker = image.broker(node), broker.isActive else { return false }

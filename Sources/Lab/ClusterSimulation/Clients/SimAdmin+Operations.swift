@@ -114,14 +114,19 @@ extension SimAdmin {
   /// What the runbook says to do where a replaced disk had the only replica in sync: `apus cluster elect --unclean`. The audit still
   /// wants every acknowledged record. With `flush.policy=os` it also comes to that if the others stopped uncleanly meanwhile. With `fsync`
   /// and `min.insync.replicas` above 1 it must not, and nobody helps.
-  func electForOrphans(in image: MetadataImage, isAnyExpected: Bool = false, isGone: (NodeID, KafkaUUID) -> Bool) {
-    let orphans = PartitionCheck.orphans(in: image, isGone: isGone).filter { orphan in
+  ///
+  /// - Parameter forked: partitions that wait for an operator although no disk is gone.
+  func electForOrphans(
+    in image: MetadataImage, isAnyExpected: Bool = false, forked: [TopicPartition] = [], isGone: (NodeID, KafkaUUID) -> Bool
+  ) {
+    var orphans = PartitionCheck.orphans(in: image, isGone: isGone).filter { orphan in
       let configs = [ConfigResource.topic(orphan.topic), .defaultBroker].map { image.configs(of: $0) }
       let minISR = configs.compactMap { $0[Keys.topic.minInSyncReplicas.name] }.first
       let hasLostLog: Bool = orphan == ChangeCheck.partition && self.client.board.coverage[.logLost] > 0
       let isExpected = isAnyExpected || hasLostLog || minISR == "1" || configs[0][Keys.topic.flushPolicy.name] == "os"
       return isExpected && configs[0][Keys.topic.uncleanLeaderElectionEnable.name] != "true"
     }
+    orphans += forked.filter { !orphans.contains($0) }
     if orphans.isEmpty { return }
     self.client.board.record(.note("asks for an unclean election of \(orphans)"), self.client.subject)
     let request = ElectLeadersRequest(

@@ -196,6 +196,17 @@ REGRESSIONS = [
     (9374967, "--nodes 3 --seconds 45 --roles separate --faults all --load mixed --conditions changes,floating-addresses,log-dirs"),
     # Two replicas continued the only suspect's log in different ways, and the simulated operator did not choose.
     (9374804, "--nodes 3 --seconds 45 --roles separate --faults all --load varied --conditions changes,retention,telemetry"),
+    # An expired segment grew while its deletion waited for a heartbeat, and retention never went on.
+    (9375060, "--nodes 3 --seconds 30 --faults all --load varied --conditions retention,security,share-groups,silent-host"),
+    (9375136, "--nodes 3 --seconds 30 --faults all --load mixed --conditions retention"),
+    (9375291, "--nodes 3 --seconds 26 --faults all --load mixed --conditions changes,retention"),
+    (9375298, "--nodes 3 --seconds 75 --roles separate --faults all --load varied --conditions changes,floating-addresses,retention"),
+    (9375347, "--nodes 3 --seconds 45 --faults all --load varied --conditions log-dirs,new-addresses,retention,security,slow-sync,tokens"),
+    (9375417, "--nodes 3 --seconds 26 --roles separate --faults all --load varied --conditions changes,retention,share-groups"),
+    (9375492, "--nodes 3 --seconds 30 --faults all --load mixed --conditions adopted,floating-addresses,retention"),
+    (9375571, "--nodes 3 --seconds 36 --roles separate --faults all --load mixed --conditions changes,retention"),
+    # A disk error kept a log from being created, and the checker did not expect the replica to wait at the next start.
+    (9375507, "--nodes 3 --seconds 45 --faults all --load varied --conditions floating-addresses,log-dirs,security,share-groups"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = []

@@ -26,6 +26,13 @@ struct PendingExpiryTests {
     #expect(Self.start(&expiry, expired: 10, confirmed: 3, now: 5) == 0)
   }
 
+  @Test func theWaitEndsAlthoughTheExpiredSegmentHasGrown() {
+    var expiry = PendingExpiry()
+    #expect(Self.start(&expiry, expired: 10, confirmed: 1, now: 2) == 0)
+    #expect(Self.start(&expiry, expired: 15, confirmed: 3, now: 4) == 10)
+    #expect(Self.start(&expiry, expired: 15, confirmed: 5, now: 6) == 15)
+  }
+
   @Test func anOnlyBrokerDoesNotWait() {
     var expiry = PendingExpiry()
     #expect(expiry.confirm(upTo: Offset(10), logStart: .zero, confirmedAt: .distantFuture, now: .origin) == Offset(10))

@@ -73,4 +73,6 @@ public enum Mutant: String, CaseIterable, Sendable {
   case keepsUncomparedRecords
   /// A follower goes on fetching while its log is still to be cut.
   case fetchesBeforeCut
+  /// A broker that was unregistered or replaced registers again, with the logs that it has loaded before.
+  case rejoinsWithLoadedLogs
 }

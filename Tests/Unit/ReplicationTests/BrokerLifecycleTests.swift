@@ -321,22 +321,32 @@ struct BrokerLifecycleTests {
     #expect(back == [.event(.unfenced), .leaseChanged(story.machine.lease, isRevived: true)], "it is loaded, and serves already")
   }
 
-  @Test("A broker whose registration is gone registers anew and loads nothing twice", arguments: [
+  @Test("A broker whose registration is gone registers anew only before it loads", arguments: [
     ErrorCode.staleBrokerEpoch, .brokerIdNotRegistered,
   ])
   func registrationLost(error: ErrorCode) {
     var story = Story.serving()
     _ = story.at(130, .timerFired)
     _ = story.at(230, .timerFired)
-    #expect(
-      story.at(240, .heartbeatEnded(5, .refused(error))) == [
-        .event(.registrationLost(error)), .leaseChanged(.none, isRevived: false), .register(7),
-      ])
+    #expect(story.at(240, .heartbeatEnded(5, .refused(error))) == [.leaseChanged(.none, isRevived: false), .failed(.registrationLost)])
     #expect(story.at(241, .heartbeatEnded(6, .answered(.init(isFenced: false)))) == [], "an answer for the epoch that is no more")
     #expect(!story.machine.lease.isLive(at: story.now))
-    #expect(story.at(250, .registrationEnded(7, .registered(BrokerEpoch(20)))).first == .registered(BrokerEpoch(20)))
-    #expect(story.at(255, .metadataApplied(Offset(20), knownEpoch: BrokerEpoch(20))) == [])
-    #expect(story.machine.phase == .fenced)
+
+    var early = Story()
+    _ = early.at(0, .started)
+    _ = early.at(10, .registrationEnded(1, .registered(BrokerEpoch(7))))
+    #expect(early.at(20, .heartbeatEnded(2, .refused(error))) == [.event(.registrationLost(error)), .register(3)])
+    #expect(early.at(30, .registrationEnded(3, .registered(BrokerEpoch(20)))).first == .registered(BrokerEpoch(20)))
+  }
+
+  static func endsOnceReplaced(_ mutant: Mutant?) -> Bool {
+    var story = Story.serving()
+    #if APUS_MUTANTS
+      story.machine.mutant = mutant
+    #endif
+    _ = story.at(130, .timerFired)
+    _ = story.at(140, .heartbeatEnded(5, .refused(.staleBrokerEpoch)))
+    return story.machine.phase == .failed
   }
 
   @Test("Where the controller is gone the next is asked soon, and at once when it is known")

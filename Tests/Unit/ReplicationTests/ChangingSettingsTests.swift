@@ -15,7 +15,7 @@ struct ChangingSettingsTests {
     .deletesByStaleConfig: Self.deletesOnlyWithCurrentConfigs, .deletesByOwnClock: Self.deletesByEarlierClock,
     .stampsByOwnClock: Self.correctsAClockThatIsBehind, .joinsUnsynced: Self.joinsOnlyWithSyncedRecords,
     .outrunsFollowers: Self.waitsForAFollowerThatKeepsUp, .keepsUncomparedRecords: Self.dropsUncomparedRecords,
-    .fetchesBeforeCut: Self.waitsForItsCut,
+    .fetchesBeforeCut: Self.waitsForItsCut, .rejoinsWithLoadedLogs: BrokerLifecycleTests.endsOnceReplaced,
   ]
 
   @Test(arguments: Mutant.allCases.filter { Self.promises[$0] != nil }) func promiseHolds(mutant: Mutant) throws {

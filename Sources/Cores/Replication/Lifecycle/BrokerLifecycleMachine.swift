@@ -6,8 +6,8 @@ import Model
 ///
 /// ```
 /// registering --epoch--> catching up --knows itself--> loading --loaded--> fenced <--answers--> unfenced
-///      ^                                                                      |                     |
-///      +------------------- the registration is not the present one ----------+---------------------+
+///      ^                     |                            |                   |                     |
+///      +--registration lost--+                            +-------------------+---------------------+--registration lost--> failed
 ///              a log directory failed, from anywhere --> the controller is told --> failed
 ///                                              shutDown, from anywhere --> leaving --may go, or enough waited--> left
 /// ```
@@ -277,6 +277,10 @@ public struct BrokerLifecycleMachine: Sendable {
       if self.beatAt != nil { self.beatAt = min(self.beatAt!, now + self.backoff(self.beatFailures)) }
       self.beatFailures += 1
     case .refused(let error) where error == .staleBrokerEpoch || error == .brokerIdNotRegistered:
+      // Another process may have had this ID meanwhile. Only loading compares the logs with what the controller expects.
+      if self.loading != .notBegun, self.leaving == nil, !self.hasNothingLeft, self.deletionPermit.mutant != .rejoinsWithLoadedLogs {
+        return self.fail(.registrationLost, into: &effects)
+      }
       effects.append(.event(.registrationLost(error)))
       self.endLease(into: &effects)
       if self.leaving != nil { return self.leave(.notRegistered, into: &effects) }

@@ -183,6 +183,8 @@ public enum BrokerLifecycleFailure: Error, Sendable, Hashable {
   case registrationRefused(ErrorCode)
   /// `initial.broker.registration.timeout.ms` has passed.
   case registrationTimedOut(RegistrationRefusal)
+  /// The broker was unregistered or replaced after it had begun to load its logs.
+  case registrationLost
   /// There is no log directory left to serve from.
   case directoriesFailed
 }

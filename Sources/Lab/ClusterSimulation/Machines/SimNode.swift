@@ -40,6 +40,7 @@ final class SimNode: Sendable {
     var isMistaken: Bool = false
     var isRetired: Bool = false
     var hasChangedDisk: Bool = false
+    var onceOffline: Set<TopicPartition> = []
     var sharesPrefix: Bool = false
     /// Of a shutdown under way: what to do when the process has ended.
     var onStopped: (@Sendable () -> Void)?
@@ -233,13 +234,17 @@ final class SimNode: Sendable {
     guard self.isAlive(number) else { return }
     self.board.count(.failedStart)
     self.board.record(.ended("cannot start: \(error)"), self.subject)
-    if !self.hadDiskTrouble(number), !self.isMistaken, !Self.isUnfounded(error) {
+    var isExpected: Bool = self.hadDiskTrouble(number) || self.isMistaken || Self.isUnfounded(error)
+    if case .membership(.registrationLost) = error, self.mayLoseRegistration { isExpected = true }
+    if !isExpected {
       self.board.violate(.process, "node \(self.id) startup failed: \(error)")
     }
     self.end(losingPower: false)
     // As whoever watches over processes does.
     self.world.after(.milliseconds(500)) { self.begin() }
   }
+
+  var mayLoseRegistration: Bool { self.board.coverage[.unregistrationAsked] > 0 }
 
   /// Whether a node that comes up before the others may fail to start with `error`, and is to be started again.
   private static func isUnfounded(_ error: BrokerStartError) -> Bool {
@@ -354,6 +359,14 @@ final class SimNode: Sendable {
   var isMistaken: Bool { self.state.withLock { $0.isMistaken } }
 
   /// At some time in this run, it has started with another disk than before.
+  func noteOffline(_ partition: TopicPartition) { self.state.withLock { _ = $0.onceOffline.insert(partition) } }
+
+  /// Whether the replica was offline once, and no log directory has it.
+  func hasFailedToCreate(_ partition: TopicPartition) -> Bool {
+    self.state.withLock { $0.onceOffline.contains(partition) }
+      && self.settings.plan.directories.paths.allSatisfy { self.disk.edition(of: "\($0)/\(partition)") == nil }
+  }
+
   var hasChangedDisk: Bool { self.state.withLock { $0.hasChangedDisk } }
 
   /// Another cluster uses its prefix of the object store.

@@ -21,6 +21,8 @@ public struct LogSummary: Hashable, Sendable {
   public private(set) var versionHistory: History<KRaftVersion>
   /// Of the latest terms whose first entry this process has seen.
   private var stamps: [TermStamp] = []
+  /// The latest leader whose first entry this process has seen counted other voters than the configuration names.
+  private(set) var leaderHasOtherVoters: Bool = false
 
   /// An empty log, as formatted: `voters` and `version` come from the configuration or from the bootstrap snapshot.
   public init(voters: VoterSet, version: KRaftVersion) {
@@ -39,6 +41,12 @@ public struct LogSummary: Hashable, Sendable {
   public var version: KRaftVersion { self.versionHistory.latest }
 
   // MARK: Asking
+
+  /// The voters of a static quorum in order, or none if `node` is not among them. Nil for a dynamic quorum.
+  public func staticVoters(including node: NodeID) -> [NodeID]? {
+    guard self.version < .dynamicVoters else { return nil }
+    return self.voters[node] == nil ? [] : self.voters.voters.map(\.key.node).ordered()
+  }
 
   /// The term of the entry at `index`, or that of the last dropped one at `base.index - 1`; nil outside the log.
   public func term(at index: LogIndex) -> Term? {
@@ -111,7 +119,9 @@ public struct LogSummary: Hashable, Sendable {
     self.endIndex = end
     for control in controls {
       switch control.entry {
-      case .leaderChange: break
+      case .leaderChange(_, let voters, _):
+        let own: Set<NodeID> = Set(self.voters.voters.map(\.key.node))
+        self.leaderHasOtherVoters = self.version < .dynamicVoters && !voters.isEmpty && !own.isEmpty && Set(voters.map(\.node)) != own
       case .voters(let voters): self.voterHistory.add(voters, at: control.index)
       case .kraftVersion(let version): self.versionHistory.add(version, at: control.index)
       }

@@ -146,6 +146,8 @@ extension RaftMachine {
     guard self.isNewcomer, end > .zero, self.log.durableEnd >= end, self.log.term(at: end - 1) == self.term else { return }
     self.config.hasOutdatedVoters = false
     guard self.termSurvey == nil || !self.isVoter else { return }
+    // That leader commits without a majority of the voters that this node would form one with.
+    if self.isStatic, self.log.leaderHasOtherVoters { return }
     (self.isNewcomer, self.termSurvey) = (false, nil)
     self.heardVoters = [:]
     self.change(self.hardState)

@@ -15,6 +15,8 @@ struct QuorumStateFile: Sendable {
   let directory: String
   /// False: a deliberate bug.
   var isSynced = true
+  /// See `LogSummary.staticVoters`.
+  var staticVoters: [NodeID]?
   /// Of Apus, and only there while it is true.
   private static var newcomer: String { "isNewcomer" }
   private static var awaitsRecoveredLog: String { "awaitsRecoveredLog" }
@@ -22,14 +24,23 @@ struct QuorumStateFile: Sendable {
 
   /// Nil if there is none: a node that never took part.
   func read() throws(MetadataLogError) -> HardState? {
+    guard let json = try self.readJSON() else { return nil }
+    return try self.state(in: json)
+  }
+
+  /// Nil if Kafka or an earlier release wrote the file.
+  func readStaticVoters() throws(MetadataLogError) -> [NodeID]? {
+    guard case .array(let voters)? = try self.readJSON()?["staticVoters"] else { return nil }
+    return voters.compactMap { if case .integer(let id) = $0 { Int32(exactly: id).map { NodeID($0) } } else { nil } }
+  }
+
+  private func readJSON() throws(MetadataLogError) -> JSONValue? {
     let text: String?
     do throws(DiskError) { text = try SmallFile.readText(self.path, on: self.disk) } catch { throw MetadataLogError("\(error)") }
     guard let text else { return nil }
     // A vote that is not remembered as it was given could be given twice.
     guard let text = BlankChecksum.checked(text) else { throw self.malformed("its checksum is wrong") }
-    let json: JSONValue
-    do throws(JSONParser.Failure) { json = try JSONParser.parse(text) } catch { throw self.malformed("\(error)") }
-    return try self.state(in: json)
+    do throws(JSONParser.Failure) { return try JSONParser.parse(text) } catch { throw self.malformed("\(error)") }
   }
 
   private func malformed(_ reason: String) -> MetadataLogError { MetadataLogError("\(self.path) is invalid: \(reason)") }
@@ -69,6 +80,7 @@ struct QuorumStateFile: Sendable {
     ]
     if version < .dynamicVoters {
       members += [("appliedOffset", 0), ("currentVoters", .array([])), ("data_version", 0)]
+      if let voters = self.staticVoters { members.append(("staticVoters", .array(voters.map { .integer(Int64($0.rawValue)) }))) }
     } else {
       members += [("votedDirectoryId", .string((state.votedFor?.directory ?? .zero).description)), ("data_version", 1)]
     }

@@ -80,7 +80,10 @@ extension RaftDriver {
       let isNewcomer: Bool =
         hasLostRecords
         || summary.endIndex == .zero && summary.version < .dynamicVoters && voters.voters.count > 1 && voters.contains(config.local)
-      let state: HardState = try Self.hardState(in: directory, of: store, summary.version, isNewcomer: isNewcomer)
+      var file: QuorumStateFile = QuorumStateFile(disk: store.disk, directory: directory)
+      file.staticVoters = summary.staticVoters(including: config.local.node)
+      if summary.endIndex > .zero { try Self.requireSameVoters(in: &file, isController: config.isController) }
+      let state: HardState = try Self.hardState(in: file, of: store, summary.version, isNewcomer: isNewcomer)
       var mutants: RaftMutant = []
       #if APUS_MUTANTS
         mutants = environment.mutant.flatMap { RaftMutant.named[$0] } ?? []
@@ -88,7 +91,8 @@ extension RaftDriver {
       let machine = RaftMachine(
         config: config, hardState: state, log: summary, seed: seed, now: environment.now(), mutants: mutants)
       let driver = RaftDriver(
-        machine: machine, log: log, snapshots: snapshots, environment: environment, history: history, listener: listener)
+        machine: machine, log: log, snapshots: snapshots, environment: environment, history: history, listener: listener,
+        staticVoters: file.staticVoters)
       return (driver, report)
     } catch {
       throw error as? MetadataLogError ?? MetadataLogError("\(error)")
@@ -103,14 +107,25 @@ extension RaftDriver {
     return try RecordBatchView(frontOf: ByteBuffer(bytes: try slice.bytes())).header.partitionLeaderEpoch
   }
 
+  /// A majority of other voters may lack what the former ones have committed.
+  private static func requireSameVoters(in file: inout QuorumStateFile, isController: Bool) throws(MetadataLogError) {
+    let former: [NodeID]? = try file.readStaticVoters()
+    // A voter may get its list back.
+    if isController, file.staticVoters == [] { return file.staticVoters = former }
+    guard let voters = file.staticVoters, !voters.isEmpty, let former, former != voters else { return }
+    throw MetadataLogError(
+      "controller.quorum.voters names the voters \(voters), but \(former.isEmpty ? "this node was not a voter" : "they were \(former)"). "
+        + "Changing a static quorum can lose records. Restore the former list, make the quorum dynamic, and use `apus cluster voters`")
+  }
+
   /// What this replica has promised. It is made to stand by that even if the process before it could not sync what it wrote: a vote that
   /// was read from the page cache only would be gone with the power, and could be given twice.
   private static func hardState(
-    in directory: String, of store: LogDirectory, _ version: KRaftVersion, isNewcomer: Bool
+    in file: QuorumStateFile, of store: LogDirectory, _ version: KRaftVersion, isNewcomer: Bool
   ) throws(MetadataLogError) -> HardState {
-    let file = QuorumStateFile(disk: store.disk, directory: directory)
     guard var state = try file.read() else { return HardState(isNewcomer: isNewcomer) }
-    if !store.wasClosedCleanly || isNewcomer && !state.isNewcomer {
+    let hasOtherVoters: Bool = try file.readStaticVoters() != file.staticVoters
+    if !store.wasClosedCleanly || isNewcomer && !state.isNewcomer || hasOtherVoters {
       state.isNewcomer = state.isNewcomer || isNewcomer
       do throws(DiskError) { try file.write(state, version: version) } catch { throw MetadataLogError("\(error)") }
     }

@@ -109,7 +109,7 @@ public final class RaftDriver: Sendable {
 
   init(
     machine: RaftMachine, log: PartitionLog, snapshots: SnapshotFiles, environment: any Environment,
-    history: MetadataHistory?, listener: any QuorumListener
+    history: MetadataHistory?, listener: any QuorumListener, staticVoters: [NodeID]?
   ) {
     self.environment = environment
     self.config = machine.config
@@ -118,7 +118,8 @@ public final class RaftDriver: Sendable {
     self.listener = listener
     self.snapshots = snapshots
     self.stateFile = QuorumStateFile(
-      disk: environment.disk, directory: log.directory, isSynced: !environment.makes(.leavesQuorumStateUnsynced))
+      disk: environment.disk, directory: log.directory, isSynced: !environment.makes(.leavesQuorumStateUnsynced),
+      staticVoters: staticVoters)
     self.state = Mutex(State(machine: machine, log: log))
   }
 

@@ -1,0 +1,58 @@
+"""A process outlives the one that replaced it, or the list of static voters changes."""
+
+import pytest
+
+import single_requests as requests
+from changing_cluster import NEW, OLD
+from Harness.cluster import Cluster, Node
+from Harness.ports import free_ports
+
+
+def test_a_replaced_broker_ends_when_it_wakes_up(brokers, request):
+    cluster = brokers(2, {"broker.session.timeout.ms": 4_000})
+    old = cluster.nodes[1]
+    cluster.pause(1)
+    cluster.wait_until_fenced(1)
+    address = f"127.0.0.1:{free_ports(1)[0]}"
+    new = Node(f"{old.data}-new", old.settings | {"listeners": f"PLAINTEXT://{address}"}, address)
+    request.addfinalizer(lambda: old.is_running and old.kill())
+    cluster.nodes[1] = new
+    cluster.paused.discard(1)
+    cluster.restart(1)
+    cluster.create_topic([1])
+    cluster.stop(1)
+    old.resume()
+    cluster.wait_for(lambda: not old.is_running, "the old process ends")
+    assert "another process has registered with its node.id" in old.log_text()
+    cluster.restart(1)
+    cluster.expect_records(OLD)
+
+
+@pytest.fixture
+def combined(tmp_path):
+    cluster = Cluster(tmp_path, 3, {"broker.session.timeout.ms": 4_000})
+    yield cluster
+    cluster.end()
+
+
+def test_static_voters_cannot_be_added(combined):
+    grown = {number: dict(node.settings) for number, node in combined.nodes.items()}
+    for number, node in combined.nodes.items():
+        node.settings["controller.quorum.voters"] = combined.voters.split(",")[0]
+        if number > 1:
+            node.settings |= {"process.roles": "broker", "listeners": node.settings["listeners"].split(",")[0]}
+    former = {number: dict(node.settings) for number, node in combined.nodes.items()}
+    combined.start()
+    assert requests.create_topic(combined.nodes[1], [1, 2, 3])[0] is None
+    combined.wait_until(lambda: requests.produce(combined.nodes[1], NEW) is None, "a write")
+    for number in (3, 2, 1):
+        assert combined.nodes[number].stop() == 0
+    for number, node in combined.nodes.items():
+        node.settings = grown[number]
+        node.spawn()
+        combined.wait_until(lambda node=node: not node.is_running, "the refusal")
+        assert ("they were [1]" if number == 1 else "this node was not a voter") in node.log_text()
+        node.settings = former[number]
+    combined.start()
+    found = combined.apus("consume", requests.TOPIC, "--from-beginning", "--exit-at-end", "--format", "%k:%s\n")
+    assert found.stdout.split() == NEW

@@ -213,9 +213,14 @@ struct ShareGroups<Token: Sendable>: Sendable {
     self.pending[change.group] = nil
     let outcomes: [(partition: TopicIDPartition, error: ApiError?)] = zip(change.partitions, errors).map { ($0.partition, $1) }
     let failed: Set<KafkaUUID> = Set(outcomes.compactMap { $0.error == nil ? nil : $0.partition.topicID })
+    // The next attempt would take the rest of a new topic for partitions that were added to it.
+    var incomplete: Set<KafkaUUID> = []
+    if case .subscription = pending.purpose { incomplete = failed }
+    incomplete.subtract(self.groups[change.group]?.partitions.initialized.map { $0.topicID } ?? [])
     self.changePartitions(of: change.group, &desk) { set in
       for (partition, error) in outcomes where error == nil && set.topicNames[partition.topicID] != nil {
         if change.stateEpoch != nil {
+          if incomplete.contains(partition.topicID) { continue }
           set.initializing.remove(partition)
           set.initialized.insert(partition)
         } else if !failed.contains(partition.topicID) {

@@ -341,6 +341,8 @@ struct LocalSegments: Sendable {
     ExpectedHeaders(endOffset: self.endOffset(of: index), wholeFrom: self.wholeFrom, leaderEpochs: epochs, format: self.store.format)
   }
 
+  mutating func distrust() { for index in self.all.indices { self.all[index].distrust() } }
+
   /// The ranges of a segment whose checksums were verified. Copies made from now on share it.
   mutating func checkedBytes(of index: Int) -> CheckedBytes { self.all[index].checkedBytes() }
 

@@ -410,6 +410,8 @@ struct Segment: Sendable {
     self.trustedFrom = 0
   }
 
+  mutating func distrust() { (self.trustedFrom, self.checked) = (.max, nil) }
+
   /// What was checked of the file, to be added to.
   mutating func checkedBytes() -> CheckedBytes {
     if let checked { return checked }

@@ -156,6 +156,8 @@ final class Coordinator<Machine: CoordinatorMachine>: Sendable {
     // Nobody but this coordinator writes here, and it does not yet.
     let (start, end) = self.log.logRange
     let removalCount: Int64 = self.removalCount
+    // The log may have rotted since it was written. No checksum covers a batch's length and offset, and only the log repairs damage.
+    self.partition.withAttachedLog { $0.log.distrust() }
     let workspace = RecordWorkspace()
     var offset = self.environment.makes(.startsCoordinatorsEmpty) ? end.offset : start
     var recordCount = 0
@@ -167,6 +169,7 @@ final class Coordinator<Machine: CoordinatorMachine>: Sendable {
         while let batch = try batches.next() {
           recordCount += try self.replay(batch, in: &machine, workspace)
         }
+        guard batches.remainingByteCount == 0 else { return self.loadAgain(term) }
         guard read.nextOffset > offset else { break }
         offset = read.nextOffset
       }

@@ -13,7 +13,11 @@ struct BatchScan {
   private var positions: [Int] = [0]
 
   /// Reads until it has passed `recordCount` deliverable offsets from `offset` on.
-  init(_ slice: RecordSlice, from offset: Offset, recordCount: Int64, aborted: [AbortedTransaction]) throws(DiskError) {
+  ///
+  /// - Parameter mayHaveGap: whether compaction can have removed the batch at an offset.
+  init(
+    _ slice: RecordSlice, from offset: Offset, recordCount: Int64, aborted: [AbortedTransaction], mayHaveGap: (Offset) -> Bool
+  ) throws(DiskError) {
     self.slice = slice
     let total: Int = slice.byteCount
     var (position, wanted, window, windowSize): (Int, Int64, ByteBuffer, Int) = (0, recordCount, ByteBuffer(), BatchHeader.byteCount)
@@ -29,6 +33,17 @@ struct BatchScan {
           $0.producerID == header.producerID && $0.firstOffset <= header.baseOffset && header.baseOffset <= $0.lastOffset
         }
       let isDeliverable: Bool = !isAborted && !header.attributes.isControl && header.recordCount > 0
+      // No consumer verifies what the group skips. Only a file is given out unverified.
+      if case .file = slice {
+        let expected: Offset = self.batches.last?.range.upperBound ?? offset
+        var isIntact: Bool = header.baseOffset <= expected || mayHaveGap(expected)
+        if isIntact, !isDeliverable {
+          let isRead: Bool = window.readableBytes >= header.totalByteCount
+          let bytes: ByteBuffer = isRead ? window : try slice.part(position..<position + header.totalByteCount).bytes()
+          isIntact = (try? RecordBatchView(frontOf: bytes).checkChecksum()) != nil
+        }
+        guard isIntact else { throw DiskError(.io, operation: "find an intact batch at offset \(expected) in", path: "a segment") }
+      }
       if isDeliverable { wanted -= header.nextOffset - max(offset, header.baseOffset) }
       position += header.totalByteCount
       self.batches.append(LogBatch(header.baseOffset..<header.nextOffset, isDeliverable: isDeliverable))

@@ -2,6 +2,7 @@ import Environment
 import Model
 import Shares
 import Storage
+import Synchronization
 
 /// What is left of a ShareFetch's limits.
 struct ShareFetchLimits: Sendable {
@@ -79,12 +80,15 @@ struct ShareReader {
     _ slice: RecordSlice, _ read: FetchRead, from offset: Offset, _ limits: ShareFetchLimits
   ) throws(ApiError) -> BatchScan {
     do throws(DiskError) {
-      let scan: BatchScan = try BatchScan(
-        slice, from: offset, recordCount: limits.acquire.maxRecords, aborted: read.abortedTransactions)
+      let scan: BatchScan = try BatchScan(slice, from: offset, recordCount: limits.acquire.maxRecords, aborted: read.abortedTransactions) {
+        gap in self.share.log.state.withLock { gap < $0.log.gaplessFrom }
+      }
       // A damaged offset must not make the group skip records.
       if scan.batches.last?.range.upperBound ?? offset <= self.share.log.logEndOffset { return scan }
       throw DiskError(.io, operation: "find valid offsets after \(offset) in", path: "a segment")
     } catch {
+      // The next read then finds the damage, and has it repaired.
+      self.share.log.state.withLock { if !$0.attachment.isDetached { $0.log.distrust() } }
       PartitionReader(self.share.log).noteFailedRead(.disk(error), at: offset)
       throw ApiError(.kafkaStorageError)
     }

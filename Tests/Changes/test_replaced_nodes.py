@@ -3,7 +3,7 @@
 import pytest
 
 import single_requests as requests
-from changing_cluster import NEW, OLD
+from changing_cluster import NEW, OLD, happens_within
 from Harness.cluster import Cluster, Node
 from Harness.ports import free_ports
 
@@ -35,24 +35,40 @@ def combined(tmp_path):
     cluster.end()
 
 
-def test_static_voters_cannot_be_added(combined):
-    grown = {number: dict(node.settings) for number, node in combined.nodes.items()}
-    for number, node in combined.nodes.items():
+def test_added_static_voters_wait_for_the_former_one(combined):
+    nodes = combined.nodes
+    grown = {number: dict(node.settings) for number, node in nodes.items()}
+    for number, node in nodes.items():
         node.settings["controller.quorum.voters"] = combined.voters.split(",")[0]
         if number > 1:
             node.settings |= {"process.roles": "broker", "listeners": node.settings["listeners"].split(",")[0]}
-    former = {number: dict(node.settings) for number, node in combined.nodes.items()}
     combined.start()
-    assert requests.create_topic(combined.nodes[1], [1, 2, 3])[0] is None
-    combined.wait_until(lambda: requests.produce(combined.nodes[1], NEW) is None, "a write")
-    for number in (3, 2, 1):
-        assert combined.nodes[number].stop() == 0
-    for number, node in combined.nodes.items():
+    assert requests.create_topic(nodes[1], [1, 2, 3])[0] is None
+    combined.wait_replicated(requests.TOPIC)
+    for number in (3, 2):
+        nodes[number].kill()
+    combined.wait_until(lambda: requests.produce(nodes[1], NEW) is None, "a write")
+    assert nodes[1].stop() == 0
+    for number, node in nodes.items():
         node.settings = grown[number]
-        node.spawn()
-        combined.wait_until(lambda node=node: not node.is_running, "the refusal")
-        assert ("they were [1]" if number == 1 else "this node was not a voter") in node.log_text()
-        node.settings = former[number]
-    combined.start()
+    for number in (2, 3):
+        nodes[number].spawn()
+    assert not happens_within(3, lambda: any("became the active controller" in nodes[number].log_text() for number in (2, 3)))
+    nodes[1].spawn()
+    for node in nodes.values():
+        node.wait_until_ready()
+    combined.wait_replicated(requests.TOPIC)
     found = combined.apus("consume", requests.TOPIC, "--from-beginning", "--exit-at-end", "--format", "%k:%s\n")
     assert found.stdout.split() == NEW
+
+
+def test_two_of_three_static_voters_cannot_be_replaced(combined):
+    combined.start()
+    node = combined.nodes[1]
+    assert node.stop() == 0
+    node.settings["controller.quorum.voters"] = combined.voters.replace(",2@", ",4@").replace(",3@", ",5@")
+    node.spawn()
+    combined.wait_until(lambda: not node.is_running, "the refusal")
+    assert "names the voters [1, 4, 5], which may lack what [1, 2, 3] have committed" in node.log_text()
+    node.settings["controller.quorum.voters"] = combined.voters
+    node.start()

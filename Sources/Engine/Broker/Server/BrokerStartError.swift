@@ -27,7 +27,8 @@ public enum BrokerStartError: Error, Sendable, CustomStringConvertible {
     case .membership(.registrationRefused(let error)): "the controller rejected this broker's registration: \(error)"
     case .membership(.directoriesFailed): "the metadata log or a log directory failed, and the broker cannot run without it"
     case .membership(.registrationLost):
-      "this broker was unregistered, or another process has registered with its node.id. If it is to rejoin, start it again"
+      "this broker was unregistered, another process has registered with its node.id, or the quorum was recovered while this node was "
+        + "running. If it is to rejoin, start it again"
     case .membership(.registrationTimedOut(.noAnswer)):
       "no active controller responded within initial.broker.registration.timeout.ms"
     case .membership(.registrationTimedOut(.error(let error))):

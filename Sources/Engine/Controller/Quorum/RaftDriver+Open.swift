@@ -82,8 +82,8 @@ extension RaftDriver {
         || summary.endIndex == .zero && summary.version < .dynamicVoters && voters.voters.count > 1 && voters.contains(config.local)
       var file: QuorumStateFile = QuorumStateFile(disk: store.disk, directory: directory)
       file.staticVoters = summary.staticVoters(including: config.local.node)
-      if summary.endIndex > .zero { try Self.requireSameVoters(in: &file, isController: config.isController) }
-      let state: HardState = try Self.hardState(in: file, of: store, summary.version, isNewcomer: isNewcomer)
+      let isNewVoter: Bool = summary.endIndex > .zero ? try Self.hasBecomeVoter(&file, isController: config.isController) : false
+      let state: HardState = try Self.hardState(in: file, of: store, summary.version, isNewcomer: isNewcomer || isNewVoter)
       var mutants: RaftMutant = []
       #if APUS_MUTANTS
         mutants = environment.mutant.flatMap { RaftMutant.named[$0] } ?? []
@@ -107,15 +107,17 @@ extension RaftDriver {
     return try RecordBatchView(frontOf: ByteBuffer(bytes: try slice.bytes())).header.partitionLeaderEpoch
   }
 
-  /// A majority of other voters may lack what the former ones have committed.
-  private static func requireSameVoters(in file: inout QuorumStateFile, isController: Bool) throws(MetadataLogError) {
+  /// Whether this node was no voter in its last run. Throws if the list of voters has changed too much.
+  private static func hasBecomeVoter(_ file: inout QuorumStateFile, isController: Bool) throws(MetadataLogError) -> Bool {
     let former: [NodeID]? = try file.readStaticVoters()
     // A voter may get its list back.
-    if isController, file.staticVoters == [] { return file.staticVoters = former }
-    guard let voters = file.staticVoters, !voters.isEmpty, let former, former != voters else { return }
+    if isController, file.staticVoters == [] { file.staticVoters = former }
+    guard let voters = file.staticVoters, !voters.isEmpty, let former else { return false }
+    let change: StaticVoterChange = StaticVoterChange(from: former, to: voters)
+    guard change == .unsafe else { return change == .becomesNewcomer }
     throw MetadataLogError(
-      "controller.quorum.voters names the voters \(voters), but \(former.isEmpty ? "this node was not a voter" : "they were \(former)"). "
-        + "Changing a static quorum can lose records. Restore the former list, make the quorum dynamic, and use `apus cluster voters`")
+      "controller.quorum.voters names the voters \(voters), which may lack what \(former) have committed. Restore the former list, "
+        + "make the quorum dynamic, and use `apus cluster voters`. If the others are lost, run `apus quorum recover`")
   }
 
   /// What this replica has promised. It is made to stand by that even if the process before it could not sync what it wrote: a vote that

@@ -332,6 +332,20 @@ def test_the_clock_of_a_group_coordinator_jumps_ahead(brokers):
     assert not happens_within(2, lambda: requests.committed_offset(coordinator, "readers") != 42)
 
 
+def test_a_new_transaction_coordinator_whose_clock_is_ahead_aborts_nothing(brokers):
+    cluster = brokers(3)
+    assert requests.create_topic(cluster.informed, [1, 2, 3], name="__transaction_state")[0] is None
+    cluster.create_topic([3, 2], records=[])
+    transaction = requests.Transaction(cluster)
+    transaction.write(NEW)
+    cluster.set_clock(cluster.nodes[2], 1)
+    cluster.wait_for_heartbeats()
+    cluster.stop(1)
+    assert not happens_within(2, lambda: any(batch.is_control_batch for batch, _ in requests.stored_records(cluster.nodes[3])))
+    transaction.end(commit=True)
+    cluster.expect_records(NEW, "--read-committed")
+
+
 def test_the_clock_of_a_group_coordinator_is_behind_at_a_commit(brokers):
     cluster = brokers(3, {"offsets.retention.check.interval.ms": 200})
     cluster.set_all_clocks(8 * 24)

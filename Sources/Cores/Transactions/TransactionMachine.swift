@@ -178,7 +178,8 @@ public struct TransactionMachine<Token: Sendable>: Sendable {
   /// The time counts from when the transaction began, also under another coordinator.
   mutating func setTimeout(_ id: String) {
     let stored = self.entries[id]!.stored
-    let passed = Duration.milliseconds(max(0, self.time.rawValue - stored.startTime.rawValue))
+    let lead: Int64 = self.clockLead?.wholeMilliseconds ?? 0
+    let passed = Duration.milliseconds(max(0, self.time.rawValue - lead - stored.startTime.rawValue))
     self.entries[id]!.timeout = self.timers.insert(.timeout(id), at: self.now + max(.zero, stored.timeout - passed))
   }
 

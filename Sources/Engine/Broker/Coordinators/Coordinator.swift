@@ -150,6 +150,11 @@ final class Coordinator<Machine: CoordinatorMachine>: Sendable {
 
   private var removalCount: Int64 { self.partition.withAttachedLog { $0.log.compactionMarks?.removalCount ?? 0 } }
 
+  private var clockLead: Duration? {
+    let earliest: Timestamp? = self.partition.surroundings.lease.deletionTime(self.environment)?.earliest
+    return earliest.map { .milliseconds(max(0, self.time.rawValue - $0.rawValue)) }
+  }
+
   private func read(_ term: Int) {
     let began = self.environment.now()
     var machine = self.trade.make(self.environment.entropy(), began)
@@ -182,6 +187,7 @@ final class Coordinator<Machine: CoordinatorMachine>: Sendable {
     // Without the lock, which leader changes need: this visits every group or transaction.
     var effects: [Machine.Effect] = []
     self.trade.prepare(&machine)
+    machine.clockLead = self.clockLead
     machine.begin(now: self.environment.now(), time: self.time, into: &effects)
     let aftermath = self.state.withLock { state -> Aftermath in
       guard state.isLeading, state.term == term, state.machine == nil else { return Aftermath() }
@@ -455,8 +461,7 @@ extension Coordinator: Expirable {
       self.noteWritable(true, &state)
       // The process or the machine stood still, and heartbeats may wait to be read.
       if now - armed > Self.sleepMin { state.machine?.writableAgain(now: now) }
-      let earliest: Timestamp? = self.partition.surroundings.lease.deletionTime(self.environment)?.earliest
-      state.machine?.clockLead = earliest.map { .milliseconds(max(0, self.time.rawValue - $0.rawValue)) }
+      state.machine?.clockLead = self.clockLead
       let postponed = state.postponed
       state.postponed = []
       return self.run(postponed + [{ machine, now, time, effects in machine.timerFired(now: now, time: time, into: &effects) }], &state)

@@ -36,6 +36,13 @@ import Testing
     #expect(other.map(\.code) == [.topicAlreadyExists, .topicAlreadyExists])
   }
 
+  @Test mutating func onlyEarlierCopiesAreSuperseded() throws {
+    try self.harness.run(SupersedeCopies(of: self.id, before: 2))
+    #expect((0...3).map { SupersedeCopies(of: self.id, before: $0).isSuperseded(in: self.harness.image) } == [true, true, false, false])
+    #expect(self.harness.image.receipts[self.id].isEmpty)
+    #expect(throws: ApiError.self) { try self.harness.run(SupersedeCopies(of: self.id, before: 1)) }
+  }
+
   @Test mutating func aDeletedTopicIsNotCreatedAgain() throws {
     let (_, second) = try self.retry(CreateTopics([.init("new")])) { try $0.run(DeleteTopics([.init(name: "new")])) }
     #expect(second.map(\.code) == [.none])

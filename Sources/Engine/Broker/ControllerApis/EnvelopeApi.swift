@@ -1,6 +1,7 @@
 import AccessControl
 import Controller
 import Environment
+import Metadata
 import Model
 import NIOCore
 import Wire
@@ -19,7 +20,7 @@ final class EnvelopeApi: Sendable {
 
   /// A request that a broker passes on for its client. It is authorized as that client, even if the broker is this node.
   func handleEnvelope(
-    _ context: RequestContext, _ request: EnvelopeRequest, dispatch: (ByteBuffer, ClientContext, Reply) -> Void
+    _ context: RequestContext, _ request: EnvelopeRequest, dispatch: @escaping @Sendable (ByteBuffer, ClientContext, Reply) -> Void
   ) {
     guard let principal = request.requestPrincipal.flatMap({ Principal(envelopeData: $0) }) else {
       return context.respond(EnvelopeResponse(errorCode: .principalDeserializationFailure))
@@ -37,6 +38,8 @@ final class EnvelopeApi: Sendable {
       return context.respond(EnvelopeResponse(errorCode: .unsupportedVersion))
     }
     if !self.controller.isActive { return context.respond(EnvelopeResponse(errorCode: .notController)) }
+    let copies: SupersedeCopies = SupersedeCopies(of: request.requestId, before: request.lostCopies)
+    if copies.isSuperseded(in: self.controller.image) { return context.respond(EnvelopeResponse(errorCode: .requestTimedOut)) }
     let sink = CapturedReply(requestID: request.requestId, forwarder: context.client) { outcome in
       switch outcome {
       case .frame(let bytes): context.respond(EnvelopeResponse(responseData: bytes, errorCode: .none))
@@ -46,6 +49,13 @@ final class EnvelopeApi: Sendable {
     }
     let keepsBroker = self.node.environment.makes(.authorizesEnvelopeAsBroker)
     let client = keepsBroker ? context.client : context.client.forwarding(for: principal, host: host)
-    dispatch(request.requestData, client, Reply(sink: sink, slot: 0))
+    guard request.lostCopies > 0 else { return dispatch(request.requestData, client, Reply(sink: sink, slot: 0)) }
+    // The frame is a part of a read buffer that others need.
+    let frame: ByteBuffer = ByteBuffer(bytes: request.requestData.readableBytesView)
+    self.controller.submit(copies) { result in
+      if case .failure(let error) = result { return context.respond(EnvelopeResponse(errorCode: error.code)) }
+      // Not on the thread that serves Raft.
+      _ = self.node.environment.schedule(after: .zero) { dispatch(frame, client, Reply(sink: sink, slot: 0)) }
+    }
   }
 }

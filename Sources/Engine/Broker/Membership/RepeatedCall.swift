@@ -29,28 +29,34 @@ final class RepeatedCall<Request: ApiRequest>: Sendable {
     (self.isUndecided, self.answer) = (isUndecided, answer)
   }
 
-  func start() { self.attempt(number: 0) }
+  func start() { self.attempt(number: 0, lostCount: 0) }
 
-  private func attempt(number: Int) {
+  private func attempt(number: Int, lostCount: Int32) {
     let left = self.deadline - self.environment.now()
     guard left > .zero, number == 0 || self.client?.isDisconnected != true else {
       let message = "Timed out waiting for a controller. The request may still take effect."
       return self.answer(.failure(ApiError(.requestTimedOut, message)))
     }
-    self.channel.call(self.request, timeout: left) { result in
+    var request: Request = self.request
+    if lostCount > 0, var envelope = request as? EnvelopeRequest {
+      envelope.lostCopies = lostCount
+      request = envelope as? Request ?? request
+    }
+    self.channel.call(request, timeout: left) { result in
       switch result {
       case .success(let response) where !self.isUndecided(response): self.answer(.success(response))
       case .failure(.unsupported(let key)):
         self.answer(.failure(ApiError(.unsupportedVersion, "The active controller does not support \(key.name).")))
-      case .success, .failure: self.pause(number: number)
+      case .success: self.pause(number: number, lostCount: lostCount)
+      case .failure: self.pause(number: number, lostCount: lostCount + 1)
       }
     }
   }
 
   /// An election takes a few hundred milliseconds.
-  private func pause(number: Int) {
+  private func pause(number: Int, lostCount: Int32) {
     let pause = ExponentialBackoff(from: .milliseconds(10), upTo: .milliseconds(80)).delay(step: number)
     let left = max(.zero, self.deadline - self.environment.now())
-    _ = self.environment.schedule(after: min(pause, left)) { self.attempt(number: number + 1) }
+    _ = self.environment.schedule(after: min(pause, left)) { self.attempt(number: number + 1, lostCount: lostCount) }
   }
 }

@@ -32,10 +32,19 @@ public struct ElectLeaders: RetriableRequest {
   public static var writesReceiptAhead: Bool { true }
 
   public func appliedItems(in response: [PartitionResult]) -> [RequestReceipt.Item] {
-    response.compactMap { result in
-      if case .refused = result.outcome { return nil }
-      return .init(name: result.topic, number: result.partition.rawValue)
+    response.flatMap { result -> [RequestReceipt.Item] in
+      let item: RequestReceipt.Item = .init(name: result.topic, number: result.partition.rawValue)
+      switch result.outcome {
+      case .refused: return []
+      case .elected: return [item]
+      case .needsLogEnds(let question): return [Self.item(item, offlineIn: question.leaderEpoch), item]
+      }
     }
+  }
+
+  /// Says which outage the operator has accepted a loss for.
+  private static func item(_ item: RequestReceipt.Item, offlineIn epoch: LeaderEpoch) -> RequestReceipt.Item {
+    .init(name: item.name, number: item.number, topicID: KafkaUUID(high: 1, low: UInt64(truncatingIfNeeded: epoch.rawValue)))
   }
 
   public func decide(
@@ -57,6 +66,12 @@ public struct ElectLeaders: RetriableRequest {
         var outcome: PartitionResult.Outcome
         do throws(ApiError) {
           outcome = try self.elect(topic.name, partition, type, state, &planner, &records, &elected)
+          let item: RequestReceipt.Item = .init(name: topic.name, number: partition.rawValue)
+          if case .needsLogEnds(let question) = outcome, earlier.contains(item),
+            !earlier.contains(Self.item(item, offlineIn: question.leaderEpoch))
+          {
+            throw ApiError(.eligibleLeadersNotAvailable, "The partition has changed since the election was requested. Request it again.")
+          }
         } catch {
           let wasElected = error.code == .electionNotNeeded && earlier.contains(.init(name: topic.name, number: partition.rawValue))
           if self.topics == nil && error.code == .electionNotNeeded && !wasElected { continue }

@@ -99,10 +99,12 @@ import Testing
     #expect(harness.image.partition(b)?.inSyncReplicas == nodes(3) && harness.image.partition(b)?.reason == .eligibleLeaderReplicasDisabled)
     try harness.unfence(3)
     #expect(harness.image.partition(b)?.leader == NodeID(3))
-    // Now single brokers may have their own minimum; turning the feature on again takes it from them.
+    // Now single brokers may have their own minimum; turning the feature on again takes it from them, unless that lowers it.
     let own = IncrementalAlterConfigs([.init(.broker(NodeID(1)), [.init("min.insync.replicas", .set, "2")])])
     #expect(try harness.run(own)[0].error == nil)
     try harness.run(IncrementalAlterConfigs([.init(.defaultBroker, [.init("min.insync.replicas", .delete, nil)])]))
+    #expect(try self.code(harness, [Update(self.eligible, 1)]) == .invalidUpdateVersion)
+    try harness.run(IncrementalAlterConfigs([.init(.broker(NodeID(1)), [.init("min.insync.replicas", .set, "1")])]))
     try harness.run(UpdateFeatures([Update(self.eligible, 1)]))
     #expect(harness.image.configs(of: .broker(NodeID(1))).isEmpty)
     #expect(harness.image.configs(of: .defaultBroker)["min.insync.replicas"] == "1")

@@ -56,7 +56,7 @@ public struct UpdateFeatures: RetriableRequest {
       switch update.name {
       case KRaftVersion.feature: kraftVersion = update.level
       case EligibleLeaderReplicasVersion.feature where update.level > 0:
-        for record in self.safetyRecords(state) { try records.append(record) }
+        for record in try self.safetyRecords(for: update, state) { try records.append(record) }
         try records.append(.featureLevel(name: update.name, level: update.level))
       case EligibleLeaderReplicasVersion.feature:
         if !state.index.awaitingComparison.isEmpty {
@@ -135,13 +135,16 @@ public struct UpdateFeatures: RetriableRequest {
   }
 
   /// With an ELR all nodes must mean the same by `min.insync.replicas`: one value for the cluster and none for single brokers.
-  private func safetyRecords(_ state: ControllerMachine) -> [MetadataChange] {
+  private func safetyRecords(for update: Update, _ state: ControllerMachine) throws(ApiError) -> [MetadataChange] {
     let name = ControllerConfig.minInSyncReplicas
     var records: [MetadataChange] = []
-    if state.image.configs(of: .defaultBroker)[name] == nil {
-      let value = state.settings.staticConfig[name] ?? ConfigRegistry.brokerConfig(name)?.defaultValue ?? "1"
-      records.append(.config(.defaultBroker, name: name, value: value))
+    let stored: String? = state.image.configs(of: .defaultBroker)[name]
+    let value: String = stored ?? state.settings.staticConfig[name] ?? ConfigRegistry.brokerConfig(name)?.defaultValue ?? "1"
+    if let (node, minimum) = state.sessions.minimums.first(above: Int(trimmed(value)) ?? 1, in: state.image) {
+      let advice: String = "Set the cluster default that you want first, and remove higher values of single brokers."
+      throw Self.refusal(update, "That would lower \(name) of broker \(node) from \(minimum) to \(value). \(advice)")
     }
+    if stored == nil { records.append(.config(.defaultBroker, name: name, value: value)) }
     for resource in state.image.configuredResources where resource.kind == .broker && resource != .defaultBroker {
       if state.image.configs(of: resource)[name] != nil { records.append(.config(resource, name: name, value: nil)) }
     }

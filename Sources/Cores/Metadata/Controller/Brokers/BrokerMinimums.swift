@@ -11,13 +11,23 @@ struct BrokerMinimums: Sendable, Equatable {
 
   mutating func note(_ minimum: Int?, of node: NodeID) { self.reported[node] = minimum }
 
+  /// A broker that is known to have a higher minimum.
+  func first(above minimum: Int, in image: MetadataImage) -> (node: NodeID, minimum: Int)? {
+    image.brokers.lazy.map { (node: $0.nodeID, minimum: self.minimum(of: $0.nodeID, in: image) ?? 0) }.first { $0.minimum > minimum }
+  }
+
+  private func minimum(of node: NodeID, in image: MetadataImage) -> Int? {
+    let key: String = ControllerConfig.minInSyncReplicas
+    return (image.configs(of: .broker(node))[key] ?? image.configs(of: .defaultBroker)[key]).flatMap { Int(trimmed($0)) }
+      ?? self.reported[node]
+  }
+
   /// The highest minimum with which one of the partition's replicas may have acknowledged records.
   func highest(of plan: PartitionPlan, topic: String, in image: MetadataImage) -> Int {
     let key: String = ControllerConfig.minInSyncReplicas
     guard !plan.keepsEligible, image.configs(of: .topic(topic))[key] == nil else { return plan.minInSyncReplicas }
     return (plan.original + plan.partition.joinedTargets).reduce(plan.minInSyncReplicas) { highest, node in
-      let dynamic: Int? = (image.configs(of: .broker(node))[key] ?? image.configs(of: .defaultBroker)[key]).flatMap { Int(trimmed($0)) }
-      return max(highest, dynamic ?? self.reported[node] ?? Self.unknown)
+      max(highest, self.minimum(of: node, in: image) ?? Self.unknown)
     }
   }
 }

@@ -144,8 +144,6 @@ REGRESSIONS = [
     (9347943,
      "--nodes 3 --seconds 75 --roles separate --faults all --load varied --conditions changes,floating-addresses,retention,tiered-storage"),
     (9349219, "--nodes 3 --seconds 75 --roles separate --faults all --load varied --conditions changes,floating-addresses"),
-    # A move lost its unregistered source, and was then taken back with one replica fewer.
-    (9350586, "--nodes 3 --seconds 75 --roles separate --faults all --load mixed --conditions changes,racks,retention"),
     # A new controller whose clock was ahead deleted by it, because all other brokers were fenced.
     (9350638, "--nodes 3 --seconds 75 --faults all --load varied --conditions log-dirs,security,share-groups,tokens"),
     # A follower without read-ahead dropped the response with the last log start offset, and never got it again.
@@ -205,11 +203,14 @@ REGRESSIONS = [
     (9375417, "--nodes 3 --seconds 26 --roles separate --faults all --load varied --conditions changes,retention,share-groups"),
     (9375492, "--nodes 3 --seconds 30 --faults all --load mixed --conditions adopted,floating-addresses,retention"),
     (9375571, "--nodes 3 --seconds 36 --roles separate --faults all --load mixed --conditions changes,retention"),
-    # A disk error kept a log from being created, and the checker did not expect the replica to wait at the next start.
-    (9375507, "--nodes 3 --seconds 45 --faults all --load varied --conditions floating-addresses,log-dirs,security,share-groups"),
 ]
 # The same for bugs that are not fixed.
-UNFIXED = []
+UNFIXED = [
+    # An only voter restarts while a removed one begins a later epoch. It takes itself for an old copy, and no controller is elected.
+    (9350586, "--nodes 3 --seconds 75 --roles separate --faults all --load mixed --conditions changes,racks,retention"),
+    # A disk error keeps a log from being created, and all replicas crash. The comparison waits for that log, which never had records.
+    (9375507, "--nodes 3 --seconds 45 --faults all --load varied --conditions floating-addresses,log-dirs,security,share-groups"),
+]
 
 
 def sim(options):

@@ -206,6 +206,10 @@ REGRESSIONS = [
 ]
 # The same for bugs that are not fixed.
 UNFIXED = [
+    # The repairs do not resume after the faults. The cause is not known.
+    (9377322, "--nodes 3 --seconds 30 --roles separate --faults all --load varied --conditions changes,racks,retention,security"),
+    # A partition pauses for too long during a rolling restart. The cause is not known.
+    (9377611, "--nodes 3 --seconds 30 --faults all --load varied --conditions new-addresses,retention,slow-sync"),
     # An only voter restarts while a removed one begins a later epoch. It takes itself for an old copy, and no controller is elected.
     (9350586, "--nodes 3 --seconds 75 --roles separate --faults all --load mixed --conditions changes,racks,retention"),
     # A disk error keeps a log from being created, and all replicas crash. The comparison waits for that log, which never had records.

@@ -50,9 +50,7 @@ struct NodeEvents: BrokerEvents {
           self.node.ledger.relievesLeader(before: epoch, of: partition, unlessAmong: unexcused, now: self.node.world.now)
         }
       }
-    case .partitionOffline(let partition, _):
-      self.node.board.count(.offlinePartition)
-      self.node.noteOffline(partition)
+    case .partitionOffline: self.node.board.count(.offlinePartition)
     case .controller(let event): self.count(event)
     case .replica(let partition, .inSyncReplicasChanged(let replicas, let epoch)):
       let applied: KafkaUUID? = self.node.life?.broker?.appliedImage.topicID(partition.topic)
@@ -169,8 +167,6 @@ struct NodeEvents: BrokerEvents {
     case .strayPartition(_, let reason) where reason.hasSuffix("none of its records was flushed") && self.node.settings.plan.losesPower:
       return nil
     case .topicConfigIgnored, .connectionRefused, .strayPartition: return (.process, "\(event)")
-    // The controller was told that it is lost, and the broker cannot know that it never had records.
-    case .replicaHeld(let partition, _, _) where self.node.hasFailedToCreate(partition): return nil
     case .replicaHeld, .logDirectoryReplaced:
       return self.node.hasChangedDisk ? nil : (.process, "no directory was changed: \(event)")
     case .partitionOffline where self.node.isMistaken, .logDirectoryFailed where self.node.isMistaken: return nil

@@ -40,7 +40,6 @@ final class SimNode: Sendable {
     var isMistaken: Bool = false
     var isRetired: Bool = false
     var hasChangedDisk: Bool = false
-    var onceOffline: Set<TopicPartition> = []
     var sharesPrefix: Bool = false
     /// Of a shutdown under way: what to do when the process has ended.
     var onStopped: (@Sendable () -> Void)?
@@ -359,14 +358,6 @@ final class SimNode: Sendable {
   var isMistaken: Bool { self.state.withLock { $0.isMistaken } }
 
   /// At some time in this run, it has started with another disk than before.
-  func noteOffline(_ partition: TopicPartition) { self.state.withLock { _ = $0.onceOffline.insert(partition) } }
-
-  /// Whether the replica was offline once, and no log directory has it.
-  func hasFailedToCreate(_ partition: TopicPartition) -> Bool {
-    self.state.withLock { $0.onceOffline.contains(partition) }
-      && self.settings.plan.directories.paths.allSatisfy { self.disk.edition(of: "\($0)/\(partition)") == nil }
-  }
-
   var hasChangedDisk: Bool { self.state.withLock { $0.hasChangedDisk } }
 
   /// Another cluster uses its prefix of the object store.

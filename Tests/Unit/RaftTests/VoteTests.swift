@@ -131,6 +131,38 @@ struct VoteTests {
     #expect((replica.machine.role == .leader) == (term == 1))
   }
 
+  @Test("An only voter leads after a later term if a removed voter began it, and nobody has a later log", arguments: 0..<4)
+  func removedVoterBeganTerm(laterSign: Int) throws {
+    var replica = Replica(1, state: HardState(term: Term(1)), log: Replica.log([(1, 3)], voters: [1])) {
+      $0.bootstrapServers = [Replica.address(1), Replica.address(2)]
+    }
+    replica.take(.timerFired)
+    let search = try #require(replica.calls.first)
+    replica.take(.answer(search.id, IncomingAnswer(QuorumStatus(error: .notLeaderOrFollower, term: Term(3)), .status)))
+    replica.sync()
+    if laterSign != 3 { replica.ask(.vote(Replica.vote(2, 3, log: (1, 2), isPreVote: true))) }
+    if laterSign == 1 { replica.ask(.vote(Replica.vote(3, 3, log: (1, 4), isPreVote: true))) }
+    if laterSign == 2 { replica.ask(.fetch(Replica.fetch(4, 3, (2, 9)))) }
+    for _ in 0..<200 {
+      replica.sync()
+      replica.pass(.milliseconds(100))
+    }
+    #expect((replica.machine.role == .leader) == (laterSign == 0))
+  }
+
+  @Test("A leader that nobody fetches from pauses before it stands for the third time")
+  func idleLeaderships() {
+    var replica = Replica(1)
+    for isSecond in [false, true] {
+      replica.win()
+      while replica.machine.role == .leader { replica.passToDeadline() }
+      let resignedAt = replica.now
+      while replica.machine.role != .preCandidate { replica.passToDeadline() }
+      let config = replica.machine.config
+      #expect((replica.now - resignedAt >= config.electionTimeout + config.fetchTimeout * 2) == isSecond)
+    }
+  }
+
   @Test("Of five voters, three must name a leader before a newcomer follows it", arguments: [true, false])
   func survey(thirdNamesLeader: Bool) {
     var replica = Replica(1, voters: [1, 2, 3, 4, 5], version: .staticVoters, state: HardState(term: Term(4), isNewcomer: true))

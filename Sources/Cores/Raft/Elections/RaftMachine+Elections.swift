@@ -12,6 +12,7 @@ extension RaftMachine {
 
   mutating func advanceUnattached() {
     if self.now >= self.unlessSaving(self.electionDeadline) {
+      self.trustOwnVotersIfExplained()
       if self.mayStand { return self.becomePreCandidate(self.failedRounds > 0 ? .roundLost : .noLeader) }
       self.electionDeadline = self.drawElectionDeadline()
     }
@@ -117,6 +118,11 @@ extension RaftMachine {
   mutating func advanceResigned() {
     // There is nobody to hand over to, or time enough has passed for those there are.
     if self.now >= self.resigning.deadline || (self.isShuttingDown && self.resigning.notices.isEmpty) {
+      if self.idleLeaderships > 1 {
+        // If nobody can fetch from this replica, each of its terms makes its log the best again. The others need time to elect without it.
+        let pause: Duration = self.config.fetchTimeout * (1 << min(self.idleLeaderships - 1, 3))
+        return self.becomeUnattached(self.term, .resignationOver, electionDeadline: self.now + pause)
+      }
       return self.mayStand ? self.becomePreCandidate(.noLeader) : self.becomeUnattached(self.term, .resignationOver)
     }
     for place in self.resigning.notices.indices {

@@ -12,7 +12,7 @@ extension RaftMachine {
       return self.resumeCandidacy()
     }
     #endif
-    if self.isNewcomer, self.mayHaveUnknownVoters { self.config.hasOutdatedVoters = true }
+    if self.isNewcomer, self.mayHaveUnknownVoters { self.doubtOwnVoters() }
     if self.mayStand, self.isVoter, self.otherVoters.isEmpty {
       return self.mayHaveUnknownVoters ? self.becomeUnattached(self.term, .started) : self.becomePreCandidate(.noLeader)
     }
@@ -77,7 +77,7 @@ extension RaftMachine {
     self.enter(.follower, state)
     self.failedRounds = 0
     self.latency.timedOutElectionStart = nil
-    self.isWantedAsVoter = false
+    (self.isWantedAsVoter, self.oldCopyDoubt, self.idleLeaderships) = (false, nil, 0)
     self.following.leader = leader
     self.following.address = address
     self.following.since = self.now
@@ -166,6 +166,7 @@ extension RaftMachine {
   }
 
   mutating func becomeResigned(_ cause: ResignCause, successors: [ReplicaKey]) {
+    if self.role == .leader { self.idleLeaderships = self.termIsEstablished ? 0 : self.idleLeaderships + 1 }
     self.enter(.resigned, self.hardState)
     self.resigning.successors = successors
     self.resigning.notices = self.otherVoters.map { Ballot(voter: $0, askAt: self.now) }

@@ -103,6 +103,7 @@ extension RaftMachine {
 
   private mutating func hear(_ vote: VoteRequest) {
     self.termSurvey?.note(vote.candidate.node, term: vote.term, namesLeader: false)
+    if vote.logEnd > self.log.end { self.oldCopyDoubt = nil } else { self.oldCopyDoubt?.explain(vote.term, now: self.now) }
     let isFirst = self.heardVoters[vote.candidate.node] == nil
     self.heardVoters[vote.candidate.node] = HeardVoter(logEnd: vote.logEnd, term: vote.term, at: self.now)
     // The others wait to hear of this one, too.
@@ -116,13 +117,29 @@ extension RaftMachine {
     guard self.isNewcomer, self.config.leadership == .votes else { return [] }
     // It has yet to read who the voters are.
     guard self.knowsOtherVoters else { return [candidate] }
-    // Who has no leader stands at least that often.
-    let patience = (self.config.electionTimeout + self.config.electionBackoffMax + self.networkAllowance + self.diskAllowance) * 3
     return self.otherVoters.map(\.key.node).filter { voter in
       guard voter != candidate else { return false }
-      guard let heard = self.heardVoters[voter], heard.at + patience > self.now else { return true }
+      guard let heard = self.heardVoters[voter], heard.at + self.standingInterval > self.now else { return true }
       return heard.logEnd > logEnd || heard.term >= term
     }
+  }
+
+  /// Who has no leader stands at least that often.
+  private var standingInterval: Duration {
+    (self.config.electionTimeout + self.config.electionBackoffMax + self.networkAllowance + self.diskAllowance) * 3
+  }
+
+  mutating func doubtOwnVoters() {
+    // Otherwise it is known to have lost entries.
+    if !self.config.hasOutdatedVoters { self.oldCopyDoubt = OldCopyDoubt() }
+    (self.isNewcomer, self.config.hasOutdatedVoters, self.termSurvey) = (true, true, self.termSurvey ?? TermSurvey())
+  }
+
+  mutating func trustOwnVotersIfExplained() {
+    guard self.oldCopyDoubt?.isDispelled(in: self.term, patience: self.standingInterval, now: self.now) == true else { return }
+    (self.isNewcomer, self.config.hasOutdatedVoters, self.termSurvey, self.oldCopyDoubt) = (false, false, nil, nil)
+    self.heardVoters = [:]
+    self.change(self.hardState)
   }
 
   func mayFollow(_ term: Term) -> Bool {

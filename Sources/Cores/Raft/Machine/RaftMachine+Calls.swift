@@ -90,8 +90,9 @@ extension RaftMachine {
     if status.term >= .max { return ignore(.malformed) }
     if status.term > self.term, status.error != .inconsistentClusterId, self.role == .unattached, self.mayHaveUnknownVoters {
       // Only other voters can have begun that term.
-      (self.isNewcomer, self.config.hasOutdatedVoters, self.termSurvey) = (true, true, self.termSurvey ?? TermSurvey())
+      self.doubtOwnVoters()
     }
+    if leader != nil, status.term > self.log.lastTerm, status.error != .inconsistentClusterId { self.oldCopyDoubt = nil }
     if leader == self.config.local.node, status.term > self.term || self.hardState.leader != leader { return ignore(.conflictingLeader) }
     // An observer may have missed that the quorum became a dynamic one, and learns that only from its leader.
     if self.isStatic, self.isVoter, let leader, !self.log.voters.contains(node: leader) { return ignore(.malformed) }

@@ -42,6 +42,9 @@ public struct RaftMachine: Sendable, Equatable {
   var heardVoters: [NodeID: HeardVoter] = [:]
   /// Only a newcomer has one, until it may follow as a voter.
   var termSurvey: TermSurvey?
+  var oldCopyDoubt: OldCopyDoubt?
+  /// The terms in a row that this replica has led without committing anything.
+  var idleLeaderships: Int = 0
   var conflicts: ConflictDetector
   var isShuttingDown = false
   var shutDownIsReported = false

@@ -74,6 +74,7 @@ extension RaftMachine {
   // MARK: Fetches
 
   mutating func handleFetch(_ fetch: FetchRequest, _ request: RequestID) {
+    if fetch.position.term > self.log.lastTerm, !self.isForeign(fetch.clusterID) { self.oldCopyDoubt = nil }
     if let (error, why) = self.refusal(of: fetch) { return self.refuse(request, .fetch, error, why) }
     if ConflictDetector.hasOtherEntries(fetch, than: self.log, in: self.term, comparesStamps: !self.isMutated(.ignoresTermStamps)) {
       if self.conflicts.noteOtherEntries(of: fetch.replica.node) { self.trace(.conflict(.replicaHasOtherEntries(fetch.replica.node))) }

@@ -1,5 +1,6 @@
 """A share group neither repeats nor skips records when a request or a config is late, or a partition uses offsets again."""
 
+import contextlib
 import socket
 import threading
 
@@ -131,6 +132,45 @@ def test_a_late_isolation_level(cluster):
     cluster.expect_records(NEW, "--read-committed")
     configure_beside_a_late_leader(cluster, "share.isolation.level=read_committed")
     assert work(cluster, len(NEW)) == NEW
+
+
+@contextlib.contextmanager
+def record_held_while_the_leader_misses(cluster, setting, deliveries):
+    """Yields a function that acknowledges the record. The leader gets its metadata afterwards."""
+    place_coordinators(cluster)
+    cluster.create_topic([1, 2, 3], records=NEW[:1])
+    cluster.apus("topic", "create", "dlq.orders", "--config", "errors.deadletterqueue.group.enable=true")
+    reset(cluster)
+    cluster.apus("group", "config", GROUP, "--set=share.delivery.count.limit=2")
+    cluster.wait_for_metadata()
+    with ShareConsumer({"bootstrap.servers": cluster.bootstrap, "group.id": GROUP, "share.acknowledgement.mode": "explicit"}) as worker:
+
+        def acknowledge(kind):
+            worker.acknowledge(record, kind)
+            worker.commit_sync()
+
+        worker.subscribe([TOPIC])
+        for remaining in reversed(range(deliveries)):
+            record = cluster.wait_for(lambda: list(worker.poll(0.2)), "a record")[0]
+            if remaining:
+                acknowledge(AcknowledgeType.RELEASE)
+        cluster.delay_metadata(1)
+        cluster.apus("group", "config", GROUP, f"--set={setting}")
+        cluster.wait_for_heartbeats(1)
+        yield acknowledge
+    cluster.deliver_metadata()
+
+
+def test_a_held_record_outlasts_the_old_delivery_limit(cluster):
+    with record_held_while_the_leader_misses(cluster, "share.delivery.count.limit=10", deliveries=2) as acknowledge:
+        acknowledge(AcknowledgeType.RELEASE)
+    assert work(cluster, 1) == NEW[:1]
+
+
+def test_a_held_record_is_not_rejected_without_the_new_dead_letter_topic(cluster):
+    with record_held_while_the_leader_misses(cluster, "errors.deadletterqueue.topic.name=dlq.orders", deliveries=1) as acknowledge:
+        acknowledge(AcknowledgeType.REJECT)
+    assert work(cluster, 1) == NEW[:1]
 
 
 def test_a_late_dead_letter_topic(cluster):

@@ -84,6 +84,30 @@ struct SharePartitionTests {
     #expect(story.fetch("b") == "0-0×2")
   }
 
+  @Test(arguments: [Int16(1), 5])
+  func anOutdatedLimitDiscardsNothing(newLimit: Int16) {
+    let story = QueueStory { ($0.deliveryLimit, $0.areOutdated) = (1, true) }
+    story.fetch("a")
+    #expect(story.acknowledge("a", (0..<10, .release)) == ErrorCode.none)
+    story.pass(seconds: 60)
+    #expect(story.start == 0)
+    (story.settings.deliveryLimit, story.settings.areOutdated) = (newLimit, false)
+    story.send(.settingsChanged(story.settings))
+    story.pass(seconds: 1)
+    #expect(story.fetch("b") == (newLimit == 1 ? "10-19×1" : "0-9×2"))
+  }
+
+  @Test func outdatedSettingsDropNoDeadLetter() {
+    let story = QueueStory { $0.hasDeadLetterTopic = true }
+    story.fetch("a")
+    story.acknowledge("a", (0..<10, .reject))
+    (story.settings.hasDeadLetterTopic, story.settings.areOutdated) = (false, true)
+    story.failOver()
+    story.fetch("a")
+    #expect(story.acknowledge("a", (10..<20, .reject)) == .coordinatorNotAvailable)
+    #expect(story.start == 0)
+  }
+
   @Test func aNewLeaderContinuesWithTheUnfinishedRecords() {
     let story = QueueStory()
     story.fetch("a")

@@ -95,8 +95,8 @@ public struct ControllerMachine: Sendable {
       if let isFenced = change.isFenced { self.noteFencing(change.nodeID, change.epoch, isFenced, offset) }
     case .fenceBroker(let id, let epoch): self.noteFencing(id, epoch, true, offset)
     case .unfenceBroker(let id, let epoch): self.noteFencing(id, epoch, false, offset)
-    case .config, .partition: self.configOffset = offset
-    case .topic, .partitionChange, .removeTopic, .featureLevel, .producerIDs, .clearEligibleLeaderReplicas,
+    case .config, .partition, .featureLevel: self.configOffset = offset
+    case .topic, .partitionChange, .removeTopic, .producerIDs, .clearEligibleLeaderReplicas,
       .registerController, .unregisterController, .mirror, .bucket, .receipt, .leaderRestriction, .security, .kafka, .noOp:
       break
     }

@@ -8,6 +8,8 @@ public struct DeliverySettings: Equatable, Sendable {
   public var recordLocksMax: Int64 = 2000
   public var allowsRenewal: Bool = true
   public var hasDeadLetterTopic: Bool = false
+  /// The broker has yet to read a config change. No record is discarded by these values meanwhile.
+  public var areOutdated: Bool = false
 
   public init() {}
 }

@@ -148,7 +148,7 @@ struct InFlightRecords: Sendable {
           self.set(run, .acknowledged)
         case .release:
           self.counts.released += run.range.length
-          self.release(run)
+          self.release(run, now: now)
         case .reject:
           self.counts.rejected += run.range.length
           self.set(run, self.discardedState, isRejected: true)
@@ -162,6 +162,9 @@ struct InFlightRecords: Sendable {
     if acknowledgement.kind == .renew, !self.settings.allowsRenewal {
       throw ApiError(.invalidRecordState, "The group does not allow renewals (share.renew.acknowledge.enable).")
     }
+    if acknowledgement.kind == .reject, self.settings.areOutdated, !self.settings.hasDeadLetterTopic {
+      throw ApiError(.coordinatorNotAvailable, "The broker has yet to read a config change, which may name a dead-letter topic.")
+    }
     if acknowledgement.range.upperBound > self.endOffset {
       let offset: Offset = max(self.endOffset, acknowledgement.range.lowerBound)
       throw ApiError(self.records.runs.isEmpty ? .invalidRecordState : .invalidRequest, "This leader has not delivered offset \(offset).")
@@ -171,18 +174,18 @@ struct InFlightRecords: Sendable {
     }
   }
 
-  mutating func releaseAll(of member: String) {
+  mutating func releaseAll(of member: String, now: Instant) {
     for run in self.records.runs where run.value.holder == ExactName(member) {
       self.counts.released += run.range.length
-      self.release(run)
+      self.release(run, now: now)
     }
     self.advance()
   }
 
   mutating func expireLocks(now: Instant) {
     for run in self.records.runs where run.value.lockEnd <= now {
-      self.counts.expired += run.range.length
-      if self.mutant.is(.dropsExpiredRecords) { self.set(run, .archived) } else { self.release(run) }
+      if run.value.holder != nil { self.counts.expired += run.range.length }
+      if self.mutant.is(.dropsExpiredRecords) { self.set(run, .archived) } else { self.release(run, now: now) }
     }
     self.advance()
   }
@@ -197,8 +200,13 @@ struct InFlightRecords: Sendable {
     self.settings.hasDeadLetterTopic && !self.mutant.is(.skipsDeadLetters) ? .archiving : .archived
   }
 
-  private mutating func release(_ run: Run) {
+  private mutating func release(_ run: Run, now: Instant) {
     guard run.value.deliveryCount >= self.settings.deliveryLimit else { return self.set(run, .available) }
+    if self.settings.areOutdated {
+      // The limit may be higher by now. The records stay locked, by nobody, until that is known.
+      let waiting: Record = Record(state: .acquired, deliveryCount: run.value.deliveryCount, lockEnd: now + .milliseconds(100))
+      return self.records.update(run.range) { _ in waiting }
+    }
     self.counts.exhausted += run.range.length
     self.set(run, self.discardedState)
   }

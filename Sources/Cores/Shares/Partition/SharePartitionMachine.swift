@@ -114,7 +114,7 @@ public struct SharePartitionMachine: Sendable {
   public mutating func handle(_ input: Input, now: Instant, into effects: inout [Effect]) {
     switch input {
     case .sessionJoined: (self.needsRead, self.stateSetback) = (true, self.records == nil ? nil : self.stateSetback)
-    case .sessionClosed(let member): self.records?.releaseAll(of: member)
+    case .sessionClosed(let member): self.records?.releaseAll(of: member, now: now)
     case .acknowledge(let acknowledgements, let member, let token): self.acknowledge(acknowledgements, member, token, now, &effects)
     case .logStartAdvanced(let offset): self.records?.skip(.zero..<offset)
     case .settingsChanged(let settings):
@@ -225,7 +225,7 @@ public struct SharePartitionMachine: Sendable {
     guard !self.isWritingDeadLetters, self.deadLetterSetback?.retryAt == nil, let letters = self.records?.deadLetters else { return }
     guard self.settings.hasDeadLetterTopic, !letters.isEmpty else {
       self.deadLetterSetback = nil
-      for each in letters { self.records?.archive(each.range) }
+      for each in letters where !self.settings.areOutdated { self.records?.archive(each.range) }
       return
     }
     self.isWritingDeadLetters = true

@@ -35,7 +35,13 @@ final class SharePartition: Expirable {
     var lastUsed: Instant
     var lastWarning: Instant?
     var isRetired: Bool = false
+    /// From a heartbeat that shows a config change until `config` has it.
     var awaitsConfigs: Bool = false
+    var settings: DeliverySettings {
+      var settings: DeliverySettings = DeliverySettings(self.config)
+      settings.areOutdated = self.awaitsConfigs
+      return settings
+    }
     var problem: ApiError? { self.machine.stateError ?? self.machine.deadLetterError }
   }
 
@@ -87,16 +93,29 @@ final class SharePartition: Expirable {
   /// Whether a heartbeat has shown a config change that this broker has yet to read. By the old isolation level or dead-letter topic, a
   /// delivery could reveal aborted records or drop rejected ones. If so, the fetches are woken again.
   func awaitsConfigs() -> Bool {
-    let isLate: Bool = !self.log.surroundings.lease.knowsChanges(before: .origin)
-    guard self.state.withLock({ exchange(&$0.awaitsConfigs, with: isLate) }) || isLate else { return false }
-    if !isLate, let config = self.currentConfig() { self.configure(config) }
+    guard self.checkConfigs() else { return false }
     self.fetches.retrySoon()
+    return true
+  }
+
+  /// Tells the machine when its settings become outdated, and when they are current again. Returns false if they have stayed current.
+  @discardableResult
+  private func checkConfigs() -> Bool {
+    let isLate: Bool = !self.log.surroundings.lease.knowsChanges(before: .origin)
+    if self.state.withLock({ $0.awaitsConfigs }) == isLate { return isLate }
+    let config: ShareGroupConfig? = isLate ? nil : self.currentConfig()
+    self.step { state, now, effects in
+      (state.awaitsConfigs, state.config) = (isLate, config ?? state.config)
+      state.machine.handle(.settingsChanged(state.settings), now: now, into: &effects)
+    }
+    self.fetches.logChanged()
     return true
   }
 
   // MARK: - Inputs
 
   func handle(_ input: SharePartitionMachine.Input) {
+    self.checkConfigs()
     self.step { state, now, effects in state.machine.handle(input, now: now, into: &effects) }
   }
 
@@ -107,6 +126,7 @@ final class SharePartition: Expirable {
   }
 
   func acknowledge(_ acknowledgements: [Acknowledgement], by member: String, _ confirm: @escaping Confirmation) {
+    self.checkConfigs()
     let isActive: Bool = self.step { state, now, effects in
       state.nextToken += 1
       state.confirmations[state.nextToken] = Waiting(confirm: confirm)
@@ -118,7 +138,7 @@ final class SharePartition: Expirable {
   func configure(_ config: ShareGroupConfig) {
     self.step { state, now, effects in
       state.config = config
-      state.machine.handle(.settingsChanged(DeliverySettings(config)), now: now, into: &effects)
+      state.machine.handle(.settingsChanged(state.settings), now: now, into: &effects)
     }
     // The isolation level decides where the log ends.
     self.fetches.logChanged()
@@ -132,6 +152,7 @@ final class SharePartition: Expirable {
   }
 
   func expire() {
+    self.checkConfigs()
     self.step { state, now, effects in
       if state.timer?.deadline ?? now <= now { state.timer = nil }
       if state.lastUsed + Self.idleTimeout <= now {

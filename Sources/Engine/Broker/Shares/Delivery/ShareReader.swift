@@ -40,7 +40,8 @@ struct ShareReader {
         throw ApiError(refusal)
       }
       if self.share.awaitsConfigs() { return nil }
-      let read: FetchRead = self.read(from: offset, limits, isReadCommitted: position.isReadCommitted, watch)
+      // The configs may have become current since `position` was taken.
+      let read: FetchRead = self.read(from: offset, limits, isReadCommitted: self.share.position().isReadCommitted, watch)
       if read.error == .offsetOutOfRange {
         let start: Offset = LeaderLogWriter(self.share.log).logRange.start
         if start <= offset { return nil }

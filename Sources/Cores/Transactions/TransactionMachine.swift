@@ -178,8 +178,9 @@ public struct TransactionMachine<Token: Sendable>: Sendable {
   /// The time counts from when the transaction began, also under another coordinator.
   mutating func setTimeout(_ id: String) {
     let stored = self.entries[id]!.stored
-    let lead: Int64 = self.clockLead?.wholeMilliseconds ?? 0
-    let passed = Duration.milliseconds(max(0, self.time.rawValue - lead - stored.startTime.rawValue))
+    // A clock that has not been compared may be ahead, so the timeout then begins again.
+    let now: Int64 = self.clockLead.map { self.time.rawValue - $0.wholeMilliseconds } ?? stored.startTime.rawValue
+    let passed = Duration.milliseconds(max(0, now - stored.startTime.rawValue))
     self.entries[id]!.timeout = self.timers.insert(.timeout(id), at: self.now + max(.zero, stored.timeout - passed))
   }
 

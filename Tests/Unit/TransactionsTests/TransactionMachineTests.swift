@@ -244,6 +244,18 @@ struct TransactionMachineTests {
     #expect(story.stored.keys.sorted() == ["t"] && story.events == [.expired(count: 1)])
   }
 
+  @Test("A coordinator whose clock has not been compared begins a timeout again")
+  func timeoutByUncomparedClock() throws {
+    let story = TransactionStory()
+    _ = story.add(try story.claim(story.begin(timeout: .seconds(10))), 0)
+    story.pass(.seconds(8))
+    story.failOver(clockLead: nil)
+    story.pass(.seconds(8))
+    #expect(story.stored["t"]?.state == .ongoing)
+    story.pass(.seconds(3))
+    #expect(story.stored["t"]?.state == .completeAbort)
+  }
+
   @Test("An id expires only when it is old enough by another clock too", arguments: [nil, Duration.seconds(30)])
   func expirationByTwoClocks(lead: Duration?) throws {
     let story = TransactionStory(TransactionSettings(idExpiration: .seconds(100), idExpirationCheckInterval: .seconds(10)))

@@ -80,10 +80,11 @@ final class TransactionStory {
   }
 
   /// Another coordinator reads what this one has written.
-  func failOver() {
+  func failOver(clockLead: Duration? = .zero) {
     self.carryOut { machine, _, _, effects in machine.resign(.notCoordinator, into: &effects) }
     self.outcomes = []
     self.machine = TransactionMachine(settings: TransactionSettings(), seed: UInt64(self.count) << 20, now: self.now)
+    self.machine.clockLead = clockLead
     for (id, stored) in self.stored.sorted(by: { $0.key < $1.key }) { self.machine.replay(id, stored) }
     self.carryOut { machine, now, time, effects in machine.begin(now: now, time: time, into: &effects) }
   }

@@ -23,3 +23,16 @@ def test_the_elr_does_not_lower_a_brokers_minimum(brokers, source):
     assert done.returncode == 1 and f"would lower {KEY} of broker 1 from 2 to 1" in done.stdout + done.stderr
     cluster.apus("broker", "config", "--default", "--set", f"{KEY}=2")
     cluster.apus(*TURN_ON)
+
+
+def test_the_elr_waits_for_the_minimum_of_a_broker_that_is_down(brokers):
+    cluster = brokers(2)
+    cluster.turn_off_elr()
+    cluster.apus("broker", "config", "--default", "--delete", KEY)
+    cluster.stop(2)
+    assert cluster.voter.stop() == 0
+    cluster.voter.start()
+    done = cluster.apus(*TURN_ON, check=False)
+    assert done.returncode == 1 and "Broker 2 is down" in done.stdout + done.stderr
+    cluster.restart(2)
+    cluster.apus(*TURN_ON)

@@ -144,6 +144,9 @@ public struct UpdateFeatures: RetriableRequest {
       let advice: String = "Set the cluster default that you want first, and remove higher values of single brokers."
       throw Self.refusal(update, "That would lower \(name) of broker \(node) from \(minimum) to \(value). \(advice)")
     }
+    if let node = state.sessions.minimums.firstUnknown(in: state.image) {
+      throw Self.refusal(update, "Broker \(node) is down, and may have a higher \(name). Start it, or set the cluster default first.")
+    }
     if stored == nil { records.append(.config(.defaultBroker, name: name, value: value)) }
     for resource in state.image.configuredResources where resource.kind == .broker && resource != .defaultBroker {
       if state.image.configs(of: resource)[name] != nil { records.append(.config(resource, name: name, value: nil)) }

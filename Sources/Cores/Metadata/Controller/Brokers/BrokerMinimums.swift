@@ -16,6 +16,11 @@ struct BrokerMinimums: Sendable, Equatable {
     image.brokers.lazy.map { (node: $0.nodeID, minimum: self.minimum(of: $0.nodeID, in: image) ?? 0) }.first { $0.minimum > minimum }
   }
 
+  /// A broker that is down, and whose file may have any minimum.
+  func firstUnknown(in image: MetadataImage) -> NodeID? {
+    image.brokers.first { $0.isFenced && self.minimum(of: $0.nodeID, in: image) == nil }?.nodeID
+  }
+
   private func minimum(of node: NodeID, in image: MetadataImage) -> Int? {
     let key: String = ControllerConfig.minInSyncReplicas
     return (image.configs(of: .broker(node))[key] ?? image.configs(of: .defaultBroker)[key]).flatMap { Int(trimmed($0)) }

@@ -167,6 +167,7 @@ final class ChangeAdmin: Sendable {
 
   func unregister(_ broker: NodeID) {
     self.cluster.board.count(.unregistrationAsked)
+    self.cluster.node(broker)?.mayLoseRegistration = true
     self.send(UnregisterBrokerRequest(brokerId: broker.rawValue)) { $0.errorCode }
   }
 

@@ -54,7 +54,11 @@ extension SimAdmin {
     let request: IncrementalAlterConfigsRequest = .init(resources: [
       .init(resourceType: 4, resourceName: "", configs: [.init(name: rate.name, value: "\(rate.defaultValue + 1)")])
     ])
-    self.ask(request) { for answer in $0.responses { self.expect(answer.errorCode, "a new repair rate") } }
+    self.client.anyPeer().call(request, timeout: .seconds(4) + self.client.extraTimeout) { result in
+      // The connection may be to a process that has ended since.
+      guard case .success(let response) = result else { return self.resumeRepairs() }
+      for answer in response.responses { self.expect(answer.errorCode, "a new repair rate") }
+    }
   }
 
   // MARK: - Voters

@@ -39,6 +39,7 @@ final class SimNode: Sendable {
     /// An operator's mistake is in effect, so the node may refuse to start or run without a log directory.
     var isMistaken: Bool = false
     var isRetired: Bool = false
+    var mayLoseRegistration: Bool = false
     var hasChangedDisk: Bool = false
     var sharesPrefix: Bool = false
     /// Of a shutdown under way: what to do when the process has ended.
@@ -243,7 +244,11 @@ final class SimNode: Sendable {
     self.world.after(.milliseconds(500)) { self.begin() }
   }
 
-  var mayLoseRegistration: Bool { self.board.coverage[.unregistrationAsked] > 0 }
+  /// An operator has asked to unregister this broker.
+  var mayLoseRegistration: Bool {
+    get { self.state.withLock { $0.mayLoseRegistration } }
+    set { self.state.withLock { $0.mayLoseRegistration = newValue } }
+  }
 
   /// Whether a node that comes up before the others may fail to start with `error`, and is to be started again.
   private static func isUnfounded(_ error: BrokerStartError) -> Bool {

@@ -1,10 +1,19 @@
-"""A refilled replica's report of its directory can be late. The partition still gets a leader with every record, without an operator."""
+"""A report of a replica's directory can be late or lost. The partition still gets a leader with every record, without an operator."""
 
+import shutil
 import threading
 
-from changing_cluster import NEW, OLD, WITHOUT_SYNCS
+import pytest
+
+from changing_cluster import NEW, OLD, WITHOUT_SYNCS, happens_within
+from single_requests import TOPIC
 
 ASSIGN_REPLICAS_TO_DIRS = 73
+LOST_DIRECTORY = bytes(15) + b"\2"
+
+
+def is_report(frame):
+    return int.from_bytes(frame[4:6]) == ASSIGN_REPLICAS_TO_DIRS and frame[14:].startswith(b"broker-1")
 
 
 def test_the_source_loses_power_before_the_controller_learns_of_the_new_directory(brokers, request):
@@ -22,7 +31,7 @@ def test_the_source_loses_power_before_the_controller_learns_of_the_new_director
     request.addfinalizer(delivered.set)
 
     def hold_reports(frame):
-        if int.from_bytes(frame[4:6]) == ASSIGN_REPLICAS_TO_DIRS and frame[14:].startswith(b"broker-1"):
+        if is_report(frame):
             reported.set()
             delivered.wait()
         return frame
@@ -35,4 +44,75 @@ def test_the_source_loses_power_before_the_controller_learns_of_the_new_director
 
     delivered.set()
     cluster.wait_for_isr(1, 2, 3)
+    cluster.expect_records(OLD + NEW)
+
+
+def test_a_late_copy_of_a_lost_report_follows_the_refill(brokers, request):
+    cluster = brokers(4)
+    cluster.create_topic([2, 1, 3], WITHOUT_SYNCS)
+    cluster.wait_for_syncs(1, 2, 3)
+    cluster.stop(3)
+    cluster.stop(1)
+    shutil.rmtree(cluster.nodes[1].data / f"{TOPIC}-0")
+    held, delivered = threading.Event(), threading.Event()
+    request.addfinalizer(delivered.set)
+
+    def hold_first_copy(frame):
+        if is_report(frame) and LOST_DIRECTORY in frame and not held.is_set():
+            held.set()
+            delivered.wait()
+        return frame
+
+    cluster.relay.pass_on = hold_first_copy
+    cluster.restart(1)
+    cluster.wait_for(held.is_set, "broker 1 reports the lost log")
+    cluster.wait_for_isr(1, 2)
+    cluster.write(NEW)
+    cluster.lose_power(2)
+    delivered.set()
+    cluster.wait_for_heartbeats(1)
+    cluster.stop(1)
+
+    cluster.restart(2, 3)
+    happens_within(3, cluster.leader_id)
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.expect_records(OLD + NEW)
+
+
+@pytest.mark.parametrize("replicas", [[1], [1, 2]], ids=["one replica", "two replicas"])
+def test_empty_disks_do_not_stand_for_a_replica_that_was_never_reported(brokers, request, replicas):
+    cluster = brokers(3)
+    disks = [cluster.nodes[1].data, cluster.nodes[1].data.with_name("second-disk")]
+    cluster.stop(1)
+    cluster.nodes[1].settings["log.dirs"] = ",".join(map(str, disks))
+    cluster.restart(1)
+    killed = threading.Event()
+    request.addfinalizer(killed.set)
+
+    def drop_reports(frame):
+        if is_report(frame) and not killed.is_set():
+            killed.wait()
+            raise ConnectionError("the report is lost")
+        return frame
+
+    cluster.relay.pass_on = drop_reports
+    cluster.create_topic(replicas)
+    for follower in replicas[1:]:
+        cluster.stop(follower)
+    cluster.write(NEW)
+    cluster.kill(1)
+    killed.set()
+
+    for disk in disks:
+        disk.rename(f"{disk}.original")
+        disk.mkdir()
+    cluster.restart(*replicas)
+    assert not happens_within(3, cluster.leader_id)
+
+    cluster.stop(1)
+    for disk in disks:
+        shutil.rmtree(disk)
+        disk.with_name(f"{disk.name}.original").rename(disk)
+    cluster.restart(1)
     cluster.expect_records(OLD + NEW)

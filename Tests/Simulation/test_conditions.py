@@ -203,18 +203,17 @@ REGRESSIONS = [
     (9375417, "--nodes 3 --seconds 26 --roles separate --faults all --load varied --conditions changes,retention,share-groups"),
     (9375492, "--nodes 3 --seconds 30 --faults all --load mixed --conditions adopted,floating-addresses,retention"),
     (9375571, "--nodes 3 --seconds 36 --roles separate --faults all --load mixed --conditions changes,retention"),
-]
-# The same for bugs that are not fixed.
-UNFIXED = [
-    # The repairs do not resume after the faults. The cause is not known.
+    # The simulated operator's request to resume the repairs met a closed connection, and was not sent again.
     (9377322, "--nodes 3 --seconds 30 --roles separate --faults all --load varied --conditions changes,racks,retention,security"),
-    # A partition pauses for too long during a rolling restart. The cause is not known.
+    # A voter that nobody could connect to won every election, because one of the others had a slow disk.
     (9377611, "--nodes 3 --seconds 30 --faults all --load varied --conditions new-addresses,retention,slow-sync"),
-    # An only voter restarts while a removed one begins a later epoch. It takes itself for an old copy, and no controller is elected.
+    # An only voter restarted while a removed one began a later epoch. It took itself for an old copy, and no controller was elected.
     (9350586, "--nodes 3 --seconds 75 --roles separate --faults all --load mixed --conditions changes,racks,retention"),
-    # A disk error keeps a log from being created, and all replicas crash. The comparison waits for that log, which never had records.
+    # A disk error kept a log from being created, and all replicas crashed. The comparison waited for that log, which never had records.
     (9375507, "--nodes 3 --seconds 45 --faults all --load varied --conditions floating-addresses,log-dirs,security,share-groups"),
 ]
+# The same for bugs that are not fixed.
+UNFIXED = []
 
 
 def sim(options):

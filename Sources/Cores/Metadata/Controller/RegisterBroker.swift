@@ -82,8 +82,12 @@ public struct RegisterBroker: ControllerRequest {
     }
     let isClean = self.previousEpoch == existing.epoch
     let sets = state.index.leadersFirst([self.nodeID]) + (isClean ? [] : [state.index.eligible(self.nodeID)])
-    let sweep = PartitionSweep(sets, closing: closing) { [registration] partitions, state in
-      self.leave(partitions, of: existing, for: registration, isClean: isClean, on: state)
+    let replaced: ReplacedDisks? = ReplacedDisks(of: existing, by: registration)
+    let visited: [PartitionSet] = sets + (replaced == nil ? [] : [state.index.assigned(self.nodeID)])
+    let sweep = PartitionSweep(visited, closing: closing) { [registration] partitions, state in
+      let held: [TopicIDPartition] = replaced == nil ? partitions : partitions.filter { id in sets.contains { $0.contains(id) } }
+      let records: [MetadataChange] = self.leave(held, of: existing, for: registration, isClean: isClean, on: state)
+      return replaced?.assign(partitions, in: records, state.image) ?? records
     }
     return Decision(sweep, registration.epoch, on: state)
   }
@@ -149,9 +153,10 @@ public struct RegisterBroker: ControllerRequest {
   ) -> [MetadataChange] {
     var records: [MetadataChange] = []
     var others: [TopicIDPartition] = []
+    let hasDisks: Bool = ReplacedDisks(of: existing, by: new) == nil
     for id in partitions {
       guard let partition = state.image.partition(id) else { continue }
-      let hasDirectory = partition.directory(of: self.nodeID).isAmong(new.logDirectories)
+      let hasDirectory = hasDisks && partition.directory(of: self.nodeID).isAmong(new.logDirectories)
       if partition.assignedReplicas != [self.nodeID] || partition.leader != self.nodeID || !hasDirectory {
         others.append(id)
       } else if !isClean {

@@ -84,6 +84,7 @@ final class ReplicaStateApis: Sendable {
     var decision = AssignReplicasToDirectories(
       nodeID: NodeID(request.brokerId), epoch: BrokerEpoch(request.brokerEpoch), assignments)
     decision.directoryGenerations = request.logDirGenerations.map { DirectoryGeneration($0.id, $0.generation) }
+    decision.lostCopies = request.lostCopies
     self.decisions.decide(decision, for: context, timeoutMs: self.decisions.controlTimeoutMs) { result in
       switch result {
       case .failure(let error):

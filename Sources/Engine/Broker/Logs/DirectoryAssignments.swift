@@ -19,6 +19,8 @@ final class DirectoryAssignments: Sendable {
     var generations: [DirectoryGeneration] = []
     /// Called when nothing is left to send.
     var waiters: [@Sendable () -> Void] = []
+    /// Requests that got no response.
+    var lostCopies: Int32 = 0
     var isScheduled: Bool = false
     var isUnderWay = false
     var isClosed = false
@@ -75,6 +77,12 @@ final class DirectoryAssignments: Sendable {
 
   func close() { self.state.withLock { $0.isClosed = true } }
 
+  private func noteLoss(_ request: inout AssignReplicasToDirsRequest) {
+    let count: Int32 = request.lostCopies + 1
+    request.lostCopies = count
+    self.state.withLock { $0.lostCopies = count }
+  }
+
   private func send() {
     var waiters: [@Sendable () -> Void] = []
     let (chosen, generations) = self.state.withLock { state -> ([(key: TopicIDPartition, value: KafkaUUID)], [DirectoryGeneration]) in
@@ -90,6 +98,7 @@ final class DirectoryAssignments: Sendable {
     if chosen.isEmpty, generations.isEmpty { return }
     var request = AssignReplicasToDirsRequest(brokerId: self.node.rawValue, brokerEpoch: self.epoch().rawValue)
     request.logDirGenerations = generations.map { .init(id: $0.directory, generation: $0.generation) }
+    request.lostCopies = self.state.withLock { $0.lostCopies }
     for (partition, directory) in chosen {
       let index = request.directories.firstIndex { $0.id == directory } ?? request.directories.count
       if index == request.directories.count { request.directories.append(.init(id: directory)) }
@@ -104,7 +113,7 @@ final class DirectoryAssignments: Sendable {
     }
     RepeatedCall(
       request, timeout: Self.timeout, channel: self.channel, environment: self.environment,
-      isUndecided: { $0.errorCode == .notController }
+      isUndecided: { $0.errorCode == .notController }, noteLoss: { self.noteLoss(&$0) }
     ) { result in
       switch result {
       // A Kafka controller at an old metadata version tracks no directories.

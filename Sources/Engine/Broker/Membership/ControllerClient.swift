@@ -26,6 +26,11 @@ final class ControllerClient: Sendable {
     let position = self.logWork.position
     RepeatedCall(
       request, timeout: timeout, channel: self.channel, environment: self.node.environment, client: client, isUndecided: isUndecided,
+      noteLoss: { request in
+        guard var envelope = request as? EnvelopeRequest else { return }
+        envelope.lostCopies += 1
+        request = envelope as? Request ?? request
+      },
       answer: { result in self.metadata.afterChanges { self.logWork.afterJobs(since: position) { answer(result) } } }
     ).start()
   }

@@ -128,12 +128,16 @@ final class MissingReplicas: Sendable {
   /// Lets another holder lead in place of a replica whose log does not open. Its broker is alive, so nothing else would replace it.
   ///
   /// - Parameter error: nil if its files were removed.
-  func reportUnusable(_ key: TopicIDPartition, _ partition: PartitionImage, _ error: StorageError?, in image: MetadataImage) {
+  /// - Parameter isNew: it never had a log. Reported as lost, it would pass for a former holder of records after the next start.
+  func reportUnusable(
+    _ key: TopicIDPartition, _ partition: PartitionImage, _ error: StorageError?, isNew: Bool = false, in image: MetadataImage
+  ) {
     let (holders, own): ([NodeID], NodeID) = (partition.inSyncReplicas + partition.eligibleLeaderReplicas, self.node.config.nodeID)
     // The controller learns of a failed directory by itself, and a shortage passes.
     guard holders.contains(own), let home = self.directories[partition.directory(of: own)], !home.health.hasFailed else { return }
     if case .disk(let cause)? = error, cause.isTransient || cause.kind == .noSpace { return }
-    guard holders.contains(where: { $0 != own && (error?.canPass != true || image.isActive($0)) }) else { return }
+    let needsSuccessor: Bool = isNew || error?.canPass == true
+    guard holders.contains(where: { $0 != own && (!needsSuccessor || image.isActive($0)) }) else { return }
     self.assignments.tell(key, isIn: .lostDirectory)
     self.assignments.noteMove(of: key, from: .lostDirectory, to: home.id)
   }

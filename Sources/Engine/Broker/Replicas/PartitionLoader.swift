@@ -154,7 +154,7 @@ final class PartitionLoader: Sendable {
     let needs: LogNeeds = self.missing.needsAtStart(partition, in: image)
     let hold = { (error: StorageError) -> HeldReplica? in
       if let replica = self.missing.hold(name, topic.id, ifIncomplete: error, isElectable: needs.mustBeComplete) { return replica }
-      self.missing.reportUnusable(key, partition, error, in: image)
+      self.missing.reportUnusable(key, partition, error, isNew: !present.contains(name), in: image)
       return nil
     }
     let slot = self.factory.slot(of: name, hold: hold) { () throws(StorageError) in

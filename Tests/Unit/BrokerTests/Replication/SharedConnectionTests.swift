@@ -55,7 +55,7 @@ struct SharedConnectionTests {
     let outcomes = Mutex<[String]>([])
     for seconds in [30, 1] {
       RepeatedCall<EnvelopeRequest>(
-        envelope, timeout: .seconds(seconds), channel: channel, environment: near, isUndecided: { _ in false },
+        envelope, timeout: .seconds(seconds), channel: channel, environment: near, isUndecided: { _ in false }, noteLoss: { _ in },
         answer: { result in
           let outcome = (try? result.get()) == nil ? "failed" : "answered"
           outcomes.withLock { $0.append("\(seconds) \(outcome)") }

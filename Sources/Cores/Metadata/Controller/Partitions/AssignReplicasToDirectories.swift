@@ -24,6 +24,8 @@ public struct AssignReplicasToDirectories: ControllerRequest {
   public var epoch: BrokerEpoch
   public var assignments: [Assignment]
   public var directoryGenerations: [DirectoryGeneration] = []
+  /// How many earlier requests of this incarnation got no response. A late one could report a refilled replica as lost again.
+  public var lostCopies: Int32 = 0
   public init(nodeID: NodeID, epoch: BrokerEpoch, _ assignments: [Assignment]) {
     (self.nodeID, self.epoch, self.assignments) = (nodeID, epoch, assignments)
   }
@@ -34,7 +36,9 @@ public struct AssignReplicasToDirectories: ControllerRequest {
   public func decide(on state: ControllerMachine, nextOffset: Offset) throws(ApiError) -> Decision<[PartitionResult]> {
     let broker = try checkedBroker(self.nodeID, self.epoch, in: state.image)
     var planner = PartitionPlanner(state)
-    var records: [MetadataChange] = []
+    let copies: SupersedeCopies = SupersedeCopies(of: broker.incarnationID, before: self.lostCopies)
+    let receipt: [MetadataChange] = try copies.decide(on: state, nextOffset: nextOffset).records
+    var records: [MetadataChange] = self.lostCopies > 0 ? receipt : []
     var results: [PartitionResult] = []
     var changed: Set<TopicIDPartition> = []
     for assignment in self.assignments {

@@ -3,6 +3,7 @@
 import contextlib
 import socket
 import threading
+import time
 
 import pytest
 from confluent_kafka import AcknowledgeType, ShareConsumer
@@ -170,6 +171,38 @@ def test_a_held_record_outlasts_the_old_delivery_limit(cluster):
 def test_a_held_record_is_not_rejected_without_the_new_dead_letter_topic(cluster):
     with record_held_while_the_leader_misses(cluster, "errors.deadletterqueue.topic.name=dlq.orders", deliveries=1) as acknowledge:
         acknowledge(AcknowledgeType.REJECT)
+    cluster.wait_for(lambda: cluster.read("dlq.orders", "--format", "%o\n").split(), "the dead letter")
+
+
+def test_a_replaced_leader_discards_no_record_by_the_old_delivery_limit(brokers, request):
+    cluster = brokers(3, {"share.coordinator.state.topic.num.partitions": 1, "broker.session.timeout.ms": 3000})
+    for name, replicas in (("__consumer_offsets", [3, 2]), ("__share_group_state", [2, 3])):
+        assert requests.create_topic(cluster.informed, replicas, name=name)[0] is None
+    cluster.create_topic([1, 2, 3], records=NEW[:1])
+    reset(cluster)
+    cluster.apus("group", "config", GROUP, "--set=share.delivery.count.limit=2", "--set=share.record.lock.duration.ms=15000")
+    cluster.wait_for_metadata()
+    healed, forward = threading.Event(), cluster.relay.pass_on
+    request.addfinalizer(healed.set)
+
+    def cut_off_broker_1(frame):
+        if frame[14:22] == b"broker-1":
+            healed.wait()
+        return forward(frame)
+
+    with ShareConsumer({"bootstrap.servers": cluster.bootstrap, "group.id": GROUP, "share.acknowledgement.mode": "explicit"}) as worker:
+        worker.subscribe([TOPIC])
+        worker.acknowledge(cluster.wait_for(lambda: list(worker.poll(0.2)), "a record")[0], AcknowledgeType.RELEASE)
+        worker.commit_sync()
+        cluster.wait_for(lambda: list(worker.poll(0.2)), "the last delivery")
+        lock_end = time.monotonic() + 15
+        cluster.relay.pass_on = cut_off_broker_1
+        cluster.delay_metadata(1)
+        cluster.wait_until_fenced(1)
+        cluster.apus("group", "config", GROUP, "--set=share.delivery.count.limit=10")
+        cluster.wait_for(lambda: time.monotonic() > lock_end + 1, "the lock's end")
+    healed.set()
+    cluster.deliver_metadata()
     assert work(cluster, 1) == NEW[:1]
 
 

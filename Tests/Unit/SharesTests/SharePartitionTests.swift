@@ -104,8 +104,28 @@ struct SharePartitionTests {
     (story.settings.hasDeadLetterTopic, story.settings.areOutdated) = (false, true)
     story.failOver()
     story.fetch("a")
-    #expect(story.acknowledge("a", (10..<20, .reject)) == .coordinatorNotAvailable)
+    #expect(story.acknowledge("a", (10..<20, .reject)) == ErrorCode.none)
     #expect(story.start == 0)
+    story.settings.areOutdated = false
+    story.send(.settingsChanged(story.settings))
+    story.settle()
+    #expect(story.start == 20)
+  }
+
+  @Test func outdatedSettingsWriteNoDeadLetter() {
+    let story = QueueStory { ($0.hasDeadLetterTopic, $0.areOutdated) = (true, true) }
+    story.fetch("a")
+    story.acknowledge("a", (0..<10, .reject))
+    #expect(story.letters.isEmpty)
+    story.settings.areOutdated = false
+    story.send(.settingsChanged(story.settings))
+    #expect(story.letters.map(\.range) == [offsets(0..<10)])
+  }
+
+  @Test func outdatedSettingsStoreNothingThatKafkaCannotRead() {
+    let story = QueueStory { ($0.clusterAllowsDeadLetters, $0.areOutdated) = (false, true) }
+    story.fetch("a")
+    #expect(story.acknowledge("a", (0..<10, .reject)) == .coordinatorNotAvailable)
   }
 
   @Test func aNewLeaderContinuesWithTheUnfinishedRecords() {

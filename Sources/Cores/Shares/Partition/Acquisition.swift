@@ -8,8 +8,10 @@ public struct DeliverySettings: Equatable, Sendable {
   public var recordLocksMax: Int64 = 2000
   public var allowsRenewal: Bool = true
   public var hasDeadLetterTopic: Bool = false
-  /// The broker has yet to read a config change. No record is discarded by these values meanwhile.
+  /// The broker has yet to read a config change, or has no lease. No record is discarded by these values meanwhile.
   public var areOutdated: Bool = false
+  /// Whether a record may be stored as waiting for its dead letter. Kafka 4.2 cannot read that state.
+  public var clusterAllowsDeadLetters: Bool = true
 
   public init() {}
 }

@@ -162,7 +162,7 @@ struct InFlightRecords: Sendable {
     if acknowledgement.kind == .renew, !self.settings.allowsRenewal {
       throw ApiError(.invalidRecordState, "The group does not allow renewals (share.renew.acknowledge.enable).")
     }
-    if acknowledgement.kind == .reject, self.settings.areOutdated, !self.settings.hasDeadLetterTopic {
+    if acknowledgement.kind == .reject, self.settings.areOutdated, !self.settings.clusterAllowsDeadLetters {
       throw ApiError(.coordinatorNotAvailable, "The broker has yet to read a config change, which may name a dead-letter topic.")
     }
     if acknowledgement.range.upperBound > self.endOffset {
@@ -197,7 +197,7 @@ struct InFlightRecords: Sendable {
   }
 
   private var discardedState: RecordState {
-    self.settings.hasDeadLetterTopic && !self.mutant.is(.skipsDeadLetters) ? .archiving : .archived
+    (self.settings.hasDeadLetterTopic || self.settings.areOutdated) && !self.mutant.is(.skipsDeadLetters) ? .archiving : .archived
   }
 
   private mutating func release(_ run: Run, now: Instant) {

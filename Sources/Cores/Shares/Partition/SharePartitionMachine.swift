@@ -222,10 +222,11 @@ public struct SharePartitionMachine: Sendable {
   }
 
   private mutating func startDeadLetters(_ effects: inout [Effect]) {
+    if self.settings.areOutdated { return }
     guard !self.isWritingDeadLetters, self.deadLetterSetback?.retryAt == nil, let letters = self.records?.deadLetters else { return }
     guard self.settings.hasDeadLetterTopic, !letters.isEmpty else {
       self.deadLetterSetback = nil
-      for each in letters where !self.settings.areOutdated { self.records?.archive(each.range) }
+      for each in letters { self.records?.archive(each.range) }
       return
     }
     self.isWritingDeadLetters = true

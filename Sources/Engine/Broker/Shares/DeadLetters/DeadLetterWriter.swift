@@ -24,6 +24,8 @@ final class DeadLetterWriter: Sendable {
     self.peers = BrokerClient("dead-letters", node: node)
   }
 
+  var isAllowed: Bool { self.cache.catalog.image.allowsDeadLetters }
+
   /// Writes as many letters as fit into one batch, and reports which. Blocks.
   func write(
     _ letters: [DeadLetters], of log: Partition, group: String, _ config: ShareGroupConfig,

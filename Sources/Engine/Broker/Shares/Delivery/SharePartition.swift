@@ -35,11 +35,12 @@ final class SharePartition: Expirable {
     var lastUsed: Instant
     var lastWarning: Instant?
     var isRetired: Bool = false
-    /// From a heartbeat that shows a config change until `config` has it.
+    /// Without a lease, and from a heartbeat that shows a config change until `config` has it.
     var awaitsConfigs: Bool = false
+    var allowsDeadLetters: Bool = true
     var settings: DeliverySettings {
       var settings: DeliverySettings = DeliverySettings(self.config)
-      settings.areOutdated = self.awaitsConfigs
+      (settings.areOutdated, settings.clusterAllowsDeadLetters) = (self.awaitsConfigs, self.allowsDeadLetters)
       return settings
     }
     var problem: ApiError? { self.machine.stateError ?? self.machine.deadLetterError }
@@ -101,11 +102,13 @@ final class SharePartition: Expirable {
   /// Tells the machine when its settings become outdated, and when they are current again. Returns false if they have stayed current.
   @discardableResult
   private func checkConfigs() -> Bool {
-    let isLate: Bool = !self.log.surroundings.lease.knowsChanges(before: .origin)
+    let log: Partition = self.log
+    let isLate: Bool = !log.surroundings.lease.knowsChanges(before: .origin) || log.refusalToSpeak() != nil
     if self.state.withLock({ $0.awaitsConfigs }) == isLate { return isLate }
     let config: ShareGroupConfig? = isLate ? nil : self.currentConfig()
+    let allowsDeadLetters: Bool = self.services.deadLetters.isAllowed
     self.step { state, now, effects in
-      (state.awaitsConfigs, state.config) = (isLate, config ?? state.config)
+      (state.awaitsConfigs, state.config, state.allowsDeadLetters) = (isLate, config ?? state.config, allowsDeadLetters)
       state.machine.handle(.settingsChanged(state.settings), now: now, into: &effects)
     }
     self.fetches.logChanged()
@@ -195,7 +198,9 @@ final class SharePartition: Expirable {
 
   /// The timer may fire early, and is set again then.
   private func arm(_ state: inout State) {
-    let deadline: Instant = min(state.machine.nextDeadline ?? .distantFuture, state.lastUsed + Self.idleTimeout)
+    // Nobody reports that the configs are current again.
+    let check: Instant = state.awaitsConfigs ? self.environment.now() + .seconds(1) : .distantFuture
+    let deadline: Instant = min(state.machine.nextDeadline ?? .distantFuture, state.lastUsed + Self.idleTimeout, check)
     if let timer = state.timer {
       if timer.deadline <= deadline, !state.isRetired { return }
       self.services.node.deadlines.cancel(timer.handle)

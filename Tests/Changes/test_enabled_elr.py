@@ -25,14 +25,17 @@ def test_the_elr_does_not_lower_a_brokers_minimum(brokers, source):
     cluster.apus(*TURN_ON)
 
 
-def test_the_elr_waits_for_the_minimum_of_a_broker_that_is_down(brokers):
+@pytest.mark.parametrize("is_paused", [False, True], ids=["stopped", "paused"])
+def test_the_elr_waits_for_the_minimum_of_a_broker_that_is_down(brokers, is_paused):
     cluster = brokers(2)
     cluster.turn_off_elr()
     cluster.apus("broker", "config", "--default", "--delete", KEY)
-    cluster.stop(2)
+    (cluster.pause if is_paused else cluster.stop)(2)
     assert cluster.voter.stop() == 0
     cluster.voter.start()
+    cluster.wait_for_heartbeats(1)
     done = cluster.apus(*TURN_ON, check=False)
-    assert done.returncode == 1 and "Broker 2 is down" in done.stdout + done.stderr
-    cluster.restart(2)
+    assert done.returncode == 1 and "Broker 2 has not reported" in done.stdout + done.stderr
+    (cluster.resume if is_paused else cluster.restart)(2)
+    cluster.wait_for_heartbeats(2)
     cluster.apus(*TURN_ON)

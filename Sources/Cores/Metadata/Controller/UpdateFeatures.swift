@@ -145,7 +145,7 @@ public struct UpdateFeatures: RetriableRequest {
       throw Self.refusal(update, "That would lower \(name) of broker \(node) from \(minimum) to \(value). \(advice)")
     }
     if let node = state.sessions.minimums.firstUnknown(in: state.image) {
-      throw Self.refusal(update, "Broker \(node) is down, and may have a higher \(name). Start it, or set the cluster default first.")
+      throw Self.refusal(update, "Broker \(node) has not reported its \(name). Start it, or set the cluster default first.")
     }
     if stored == nil { records.append(.config(.defaultBroker, name: name, value: value)) }
     for resource in state.image.configuredResources where resource.kind == .broker && resource != .defaultBroker {

@@ -8,17 +8,21 @@ struct BrokerMinimums: Sendable, Equatable {
   static var unknown: Int { .max }
 
   private var reported: [NodeID: Int] = [:]
+  private var heard: Set<NodeID> = []
 
-  mutating func note(_ minimum: Int?, of node: NodeID) { self.reported[node] = minimum }
+  mutating func note(_ minimum: Int?, of node: NodeID) {
+    self.reported[node] = minimum
+    self.heard.insert(node)
+  }
 
   /// A broker that is known to have a higher minimum.
   func first(above minimum: Int, in image: MetadataImage) -> (node: NodeID, minimum: Int)? {
     image.brokers.lazy.map { (node: $0.nodeID, minimum: self.minimum(of: $0.nodeID, in: image) ?? 0) }.first { $0.minimum > minimum }
   }
 
-  /// A broker that is down, and whose file may have any minimum.
+  /// A broker that is down or has sent this controller no heartbeat, and whose file may have any minimum.
   func firstUnknown(in image: MetadataImage) -> NodeID? {
-    image.brokers.first { $0.isFenced && self.minimum(of: $0.nodeID, in: image) == nil }?.nodeID
+    image.brokers.first { ($0.isFenced || !self.heard.contains($0.nodeID)) && self.minimum(of: $0.nodeID, in: image) == nil }?.nodeID
   }
 
   private func minimum(of node: NodeID, in image: MetadataImage) -> Int? {

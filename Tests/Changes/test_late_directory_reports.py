@@ -1,5 +1,7 @@
 """A report of a replica's directory can be late or lost. The partition still gets a leader with every record, without an operator."""
 
+import base64
+import re
 import shutil
 import threading
 
@@ -10,6 +12,13 @@ from single_requests import TOPIC
 
 ASSIGN_REPLICAS_TO_DIRS = 73
 LOST_DIRECTORY = bytes(15) + b"\2"
+# Tag 1210 and its length.
+MOVED_FROM_TAG = b"\xba\x09\x10"
+LOG = f"{TOPIC}-0"
+
+
+def directory_id(disk):
+    return base64.urlsafe_b64decode(re.search(r"directory\.id=(.+)", (disk / "meta.properties").read_text())[1] + "==")
 
 
 def is_report(frame):
@@ -80,13 +89,72 @@ def test_a_late_copy_of_a_lost_report_follows_the_refill(brokers, request):
     cluster.expect_records(OLD + NEW)
 
 
-@pytest.mark.parametrize("replicas", [[1], [1, 2]], ids=["one replica", "two replicas"])
-def test_empty_disks_do_not_stand_for_a_replica_that_was_never_reported(brokers, request, replicas):
-    cluster = brokers(3)
+def add_disk(cluster):
+    """Returns both log directories of broker 1."""
     disks = [cluster.nodes[1].data, cluster.nodes[1].data.with_name("second-disk")]
     cluster.stop(1)
     cluster.nodes[1].settings["log.dirs"] = ",".join(map(str, disks))
     cluster.restart(1)
+    return disks
+
+
+def home_first(disks):
+    return sorted(disks, key=lambda disk: not (disk / LOG).exists())
+
+
+def test_a_second_move_waits_for_the_report_of_the_first(brokers):
+    """A report names one move. After two, the controller would take the replica for an empty one if its first disk failed."""
+    cluster = brokers(1)
+    disks = add_disk(cluster)
+    cluster.create_topic([1])
+    first, second = home_first(disks)
+    delivered = threading.Event()
+
+    def drop_reports(frame):
+        if is_report(frame) and directory_id(second) in frame and not delivered.is_set():
+            raise ConnectionError("the report is lost")
+        return frame
+
+    cluster.relay.pass_on = drop_reports
+    cluster.apus("broker", "move-replicas", 1, TOPIC, "--to", second)
+    cluster.wait_for(lambda: (second / LOG).exists() and not (first / LOG).exists(), "the first move")
+    cluster.expect_records(OLD)
+    cluster.apus("broker", "move-replicas", 1, TOPIC, "--to", first)
+    assert not happens_within(3, (first / LOG).exists)
+    delivered.set()
+    cluster.wait_for((first / LOG).exists, "the second move")
+    cluster.expect_records(OLD)
+
+
+def test_the_report_of_a_log_that_was_moved_by_hand_names_its_source(brokers):
+    """Otherwise the controller would take the replica for an empty one if the source failed first."""
+    cluster = brokers(1)
+    disks = add_disk(cluster)
+    cluster.create_topic([1])
+    cluster.wait_for_heartbeats(1)
+    source, target = home_first(disks)
+    cluster.stop(1)
+    (source / LOG).rename(target / LOG)
+    reports = []
+
+    def note_reports(frame):
+        if is_report(frame):
+            reports.append(frame)
+        return frame
+
+    cluster.relay.pass_on = note_reports
+    cluster.restart(1)
+    moved_from = MOVED_FROM_TAG + directory_id(source)
+    cluster.wait_for(lambda: any(moved_from in each for each in reports), "a report with the source")
+    cluster.expect_records(OLD)
+
+
+@pytest.mark.parametrize(
+    ("replicas", "is_unregistered"), [([1], False), ([1, 2], False), ([1], True)], ids=["one replica", "two replicas", "unregistered"]
+)
+def test_empty_disks_do_not_stand_for_a_replica_that_was_never_reported(brokers, request, replicas, is_unregistered):
+    cluster = brokers(3)
+    disks = add_disk(cluster)
     killed = threading.Event()
     request.addfinalizer(killed.set)
 
@@ -103,6 +171,8 @@ def test_empty_disks_do_not_stand_for_a_replica_that_was_never_reported(brokers,
     cluster.write(NEW)
     cluster.kill(1)
     killed.set()
+    if is_unregistered:
+        cluster.apus("cluster", "unregister", 1)
 
     for disk in disks:
         disk.rename(f"{disk}.original")

@@ -82,7 +82,7 @@ public struct RegisterBroker: ControllerRequest {
     }
     let isClean = self.previousEpoch == existing.epoch
     let sets = state.index.leadersFirst([self.nodeID]) + (isClean ? [] : [state.index.eligible(self.nodeID)])
-    let replaced: ReplacedDisks? = ReplacedDisks(of: existing, by: registration)
+    let replaced: ReplacedDisks? = ReplacedDisks(of: existing, by: registration.logDirectories)
     let visited: [PartitionSet] = sets + (replaced == nil ? [] : [state.index.assigned(self.nodeID)])
     let sweep = PartitionSweep(visited, closing: closing) { [registration] partitions, state in
       let held: [TopicIDPartition] = replaced == nil ? partitions : partitions.filter { id in sets.contains { $0.contains(id) } }
@@ -153,7 +153,7 @@ public struct RegisterBroker: ControllerRequest {
   ) -> [MetadataChange] {
     var records: [MetadataChange] = []
     var others: [TopicIDPartition] = []
-    let hasDisks: Bool = ReplacedDisks(of: existing, by: new) == nil
+    let hasDisks: Bool = ReplacedDisks(of: existing, by: new.logDirectories) == nil
     for id in partitions {
       guard let partition = state.image.partition(id) else { continue }
       let hasDirectory = hasDisks && partition.directory(of: self.nodeID).isAmong(new.logDirectories)

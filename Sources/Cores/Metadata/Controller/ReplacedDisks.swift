@@ -1,6 +1,6 @@
 import Model
 
-/// A broker registers with none of its former log directories.
+/// A broker registers with none of its former log directories, or is unregistered and can come back with any.
 ///
 /// A replica whose directory it had yet to report would count as present, and an empty log would take its place. Such a replica is
 /// assigned to a former directory, so that it is missing like the others.
@@ -8,10 +8,8 @@ struct ReplacedDisks: Sendable {
   private let node: NodeID
   private let former: KafkaUUID
 
-  init?(of existing: BrokerRegistration, by new: BrokerRegistration) {
-    guard let former = existing.logDirectories.first, !existing.logDirectories.contains(where: new.logDirectories.contains) else {
-      return nil
-    }
+  init?(of existing: BrokerRegistration, by directories: [KafkaUUID]) {
+    guard let former = existing.logDirectories.first, !existing.logDirectories.contains(where: directories.contains) else { return nil }
     (self.node, self.former) = (existing.nodeID, former)
   }
 

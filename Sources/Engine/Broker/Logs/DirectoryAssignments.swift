@@ -12,6 +12,8 @@ final class DirectoryAssignments: Sendable {
   private struct State: Sendable {
     /// What is to be told.
     var wanted: [TopicIDPartition: KafkaUUID] = [:]
+    /// What the last request has told, until the next one is made.
+    var sent: Set<TopicIDPartition> = []
     /// Moves of whole logs that the controller has not confirmed.
     var moves: [TopicIDPartition: (from: KafkaUUID, to: KafkaUUID)] = [:]
     /// Refills that the controller has not confirmed.
@@ -55,6 +57,11 @@ final class DirectoryAssignments: Sendable {
   /// If `from` fails before the controller knows of the move, it would otherwise take the replica for an empty one.
   func noteMove(of partition: TopicIDPartition, from: KafkaUUID, to: KafkaUUID) { self.state.withLock { $0.moves[partition] = (from, to) } }
 
+  /// Whether the controller may have an earlier directory. A report names one move, so the next one has to wait.
+  func isPending(_ partition: TopicIDPartition) -> Bool {
+    self.state.withLock { $0.wanted[partition] != nil || $0.sent.contains(partition) }
+  }
+
   /// The replica's next directory is that of a refill whose source has synced.
   func noteRefill(of partition: TopicIDPartition) { self.state.withLock { _ = $0.refills.insert(partition) } }
 
@@ -89,6 +96,7 @@ final class DirectoryAssignments: Sendable {
       let all = state.wanted.ordered { $0.key < $1.key }
       let chosen = state.isClosed ? [] : Array(all.prefix(Self.partitionCountMax))
       for (partition, _) in chosen { state.wanted[partition] = nil }
+      state.sent = Set(chosen.map(\.key))
       let generations = state.isClosed ? [] : exchange(&state.generations, with: [])
       state.isUnderWay = !chosen.isEmpty || !generations.isEmpty
       if !state.isUnderWay, !state.isClosed { waiters = exchange(&state.waiters, with: []) }
@@ -99,13 +107,14 @@ final class DirectoryAssignments: Sendable {
     var request = AssignReplicasToDirsRequest(brokerId: self.node.rawValue, brokerEpoch: self.epoch().rawValue)
     request.logDirGenerations = generations.map { .init(id: $0.directory, generation: $0.generation) }
     request.lostCopies = self.state.withLock { $0.lostCopies }
+    let moves: [TopicIDPartition: (from: KafkaUUID, to: KafkaUUID)] = self.state.withLock { $0.moves }
     for (partition, directory) in chosen {
       let index = request.directories.firstIndex { $0.id == directory } ?? request.directories.count
       if index == request.directories.count { request.directories.append(.init(id: directory)) }
       if request.directories[index].topics.last?.topicId != partition.topicID {
         request.directories[index].topics.append(.init(topicId: partition.topicID))
       }
-      let move: (from: KafkaUUID, to: KafkaUUID)? = self.state.withLock { $0.moves[partition] }
+      let move: (from: KafkaUUID, to: KafkaUUID)? = moves[partition]
       request.directories[index].topics[request.directories[index].topics.count - 1].partitions.append(
         .init(
           partitionIndex: partition.partition.rawValue, movedFrom: move.flatMap { $0.to == directory ? $0.from : nil } ?? .zero,
@@ -119,7 +128,9 @@ final class DirectoryAssignments: Sendable {
       // A Kafka controller at an old metadata version tracks no directories.
       case .success(let response) where response.errorCode == .none || response.errorCode == .unsupportedVersion:
         self.state.withLock { state in
-          for (partition, directory) in chosen where state.moves[partition]?.to == directory { state.moves[partition] = nil }
+          for (partition, directory) in chosen {
+            if let move = state.moves[partition], move.to == directory, move.from == moves[partition]?.from { state.moves[partition] = nil }
+          }
           for (partition, directory) in chosen where directory != .lostDirectory { state.refills.remove(partition) }
         }
         return self.send()

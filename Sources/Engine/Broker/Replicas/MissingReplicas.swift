@@ -67,7 +67,8 @@ final class MissingReplicas: Sendable {
           log = former != nil || absent != nil ? .lost : .new
         }
         let verdict = MissingReplicaRule.verdict(on: partition, of: nodeID, directories: ids, log: log, in: image)
-        if assigned == .lostDirectory, log == .found {
+        // It was put back, or moved by hand or just before a crash. The assigned directory may fail before the controller knows.
+        if log == .found, assigned == .lostDirectory || ids.contains(assigned), assigned != self.directories.home(of: name).id {
           self.assignments.noteMove(of: TopicIDPartition(topic.id, name.partition), from: assigned, to: self.directories.home(of: name).id)
         }
         if verdict == .open { continue }

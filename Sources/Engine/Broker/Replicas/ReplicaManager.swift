@@ -471,6 +471,8 @@ final class ReplicaManager: Sendable {
     self.cache.catalog.image.topic(partition.topicID)?[partition.key.partition]?.isReplica(self.node.config.nodeID) != true
   }
 
+  func isDirectoryUnreported(_ partition: Partition) -> Bool { self.factory.directoryAssignments.isPending(partition.key) }
+
   /// Closes a partition, completes its copy, and opens it there; where it was, if that fails. Blocks: on the background lane.
   func relocate(
     _ partition: Partition, to target: ServedDirectory, _ copy: PartitionCopy, wasCut: () -> Bool

@@ -99,7 +99,7 @@ struct ReplicaMove: Sendable {
     guard self.isCurrent else { return self.abandon(nil) }
     if self.wasCut { return self.restart() }
     // Closed now, it could not be opened again for seconds: see `PartitionEnding`.
-    if self.partition.hasProposed {
+    if self.partition.hasProposed || self.services.replicas.isDirectoryUnreported(self.partition) {
       return self.services.background.after(Self.retryInterval) { self.finish() }
     }
     let hasMuch = self.partition.state.withLock { $0.log.state == .online && $0.log.activeSegmentByteCount > Self.lastByteCountMax }

@@ -52,7 +52,10 @@ public struct UnregisterBroker: RetriableRequest {
       throw ApiError(.invalidRequest, "Broker \(self.nodeID) is alive and may lead partitions. Stop it first, then unregister it.")
     }
     let sets = [state.index.led(self.nodeID), state.index.assigned(self.nodeID)]
-    let sweep = PartitionSweep(sets, closing: [.unregisterBroker(self.nodeID, epoch: broker.epoch)]) { self.leave($0, on: $1) }
+    let sweep = PartitionSweep(sets, closing: [.unregisterBroker(self.nodeID, epoch: broker.epoch)]) { partitions, state in
+      let records: [MetadataChange] = self.leave(partitions, on: state)
+      return ReplacedDisks(of: broker, by: [])?.assign(partitions, in: records, state.image) ?? records
+    }
     return Decision(sweep, (), on: state)
   }
 

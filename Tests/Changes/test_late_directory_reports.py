@@ -4,6 +4,7 @@ import base64
 import re
 import shutil
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -119,10 +120,12 @@ def test_a_second_move_waits_for_the_report_of_the_first(brokers):
     cluster.apus("broker", "move-replicas", 1, TOPIC, "--to", second)
     cluster.wait_for(lambda: (second / LOG).exists() and not (first / LOG).exists(), "the first move")
     cluster.expect_records(OLD)
-    cluster.apus("broker", "move-replicas", 1, TOPIC, "--to", first)
-    assert not happens_within(3, (first / LOG).exists)
-    delivered.set()
-    cluster.wait_for((first / LOG).exists, "the second move")
+    with ThreadPoolExecutor() as pool:
+        command = pool.submit(cluster.apus, "broker", "move-replicas", 1, TOPIC, "--to", first)
+        is_early = happens_within(3, (first / LOG).exists)
+        delivered.set()
+        command.result()
+    assert not is_early and (first / LOG).exists()
     cluster.expect_records(OLD)
 
 

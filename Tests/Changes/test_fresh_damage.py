@@ -3,10 +3,12 @@
 import struct
 
 import pytest
+from confluent_kafka import AcknowledgeType, ShareConsumer
 
 import single_requests as requests
 from changing_cluster import NEW
-from single_requests import GROUP
+from single_requests import GROUP, TOPIC
+from test_share_progress import GROUP as WORKERS
 from test_share_progress import reset, work
 
 OFFSETS = "__consumer_offsets"
@@ -53,3 +55,23 @@ def test_a_share_group_does_not_skip_a_damaged_batch(brokers, field):
     reset(cluster)
     flip(cluster.segments(1)[0], b"new-0", field)
     assert sorted(work(cluster, len(NEW + fillers))) == sorted(NEW + fillers)
+
+
+def test_a_rejected_record_that_is_damaged_is_repaired_and_delivered_again(brokers):
+    """A client rejects a batch whose checksum is wrong."""
+    cluster = brokers(3, {"share.coordinator.state.topic.num.partitions": 1})
+    cluster.create_topic([1, 2, 3], records=NEW[:1])
+    # The leader has verified its file, and has no copy in memory.
+    cluster.stop(1)
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.apus("cluster", "elect", "--preferred", "--topic", TOPIC)
+    cluster.wait_for(lambda: cluster.leader_id() == 1, "broker 1 leads")
+    reset(cluster)
+    with ShareConsumer({"bootstrap.servers": cluster.bootstrap, "group.id": WORKERS, "share.acknowledgement.mode": "explicit"}) as worker:
+        worker.subscribe([TOPIC])
+        record = cluster.wait_for(lambda: list(worker.poll(0.2)), "a record")[0]
+        flip(cluster.segments(1)[0], b"new-0", "records")
+        worker.acknowledge(record, AcknowledgeType.REJECT)
+        worker.commit_sync()
+    assert work(cluster, 1) == NEW[:1]

@@ -38,7 +38,7 @@ struct InFlightRecords: Sendable {
     self.advance()
   }
 
-  private var endOffset: Offset { self.records.runs.last?.range.upperBound ?? self.startOffset }
+  var endOffset: Offset { self.records.runs.last?.range.upperBound ?? self.startOffset }
   private var freeLocks: Int64 { self.settings.recordLocksMax - (self.endOffset - self.startOffset) }
 
   /// Where the next fetch should read the log. Nil if no record can be acquired before others are acknowledged.

@@ -94,6 +94,9 @@ public struct SharePartitionMachine: Sendable {
   /// Whether dropping the machine loses nothing.
   public var isSettled: Bool { self.records == nil || self.call == nil && !self.isWritingDeadLetters && self.nextDeadline == nil }
 
+  /// The offsets that members can hold.
+  public var inFlight: Range<Offset> { self.records.map { $0.startOffset..<$0.endOffset } ?? Offset.zero..<Offset.zero }
+
   public func head(now: Instant) -> QueueHead? { self.records?.head(now: now) }
 
   /// The outcomes since the last call.

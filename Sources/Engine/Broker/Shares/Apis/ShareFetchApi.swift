@@ -14,6 +14,7 @@ import Wire
 /// while it waits for the disk.
 final class ShareFetchApi: Sendable {
   private typealias Batches = [(first: Int64, last: Int64, types: [Int8])]
+  private typealias Parsed = (id: TopicIDPartition, list: Result<[Acknowledgement], ApiError>)
   /// For each partition that the request names.
   private typealias Confirmations = [(TopicIDPartition, ApiError?)]
 
@@ -102,17 +103,38 @@ final class ShareFetchApi: Sendable {
     _ named: [(TopicIDPartition, Batches)], _ key: ShareSessionKey, _ context: RequestContext, mayRenew: Bool, closes: Bool,
     _ done: @escaping @Sendable (Confirmations) -> Void
   ) {
+    let parsed: [Parsed] = named.map { id, batches in
+      (id, Result { () throws(ApiError) in try Acknowledgement.parse(batches, mayRenew: mayRenew) })
+    }
+    func loaded(_ id: TopicIDPartition) -> SharePartition? { self.partitions.loaded(SharePartitionKey(group: key.group.text, id)) }
+    let rejecting: [SharePartition?] = parsed.map { id, list in
+      (try? list.get())?.contains { $0.kind == .reject } == true ? loaded(id) : nil
+    }
+    guard let lane = rejecting.lazy.compactMap({ $0?.readingLane }).first else { return self.apply(parsed, key, context, closes, done) }
+    self.node.environment.warm([], near: lane) {
+      let verified: [Parsed] = zip(parsed, rejecting).map { each, share in
+        guard let share else { return each }
+        return (each.id, each.list.map { VerifiedBatchReader(log: share.log).keepingDamaged($0, inFlight: share.inFlight) })
+      }
+      self.apply(verified, key, context, closes, done)
+    }
+  }
+
+  private func apply(
+    _ named: [Parsed], _ key: ShareSessionKey, _ context: RequestContext, _ closes: Bool,
+    _ done: @escaping @Sendable (Confirmations) -> Void
+  ) {
     // The last place is this method's own: a client must find its session closed when it has the response.
     let collector: ResponseCollector<ApiError?> = ResponseCollector(count: named.count + 1) { errors in
       done(zip(named, errors).map { ($0.0, $1) })
     }
-    for (index, (id, batches)) in named.enumerated() {
+    for (index, (id, list)) in named.enumerated() {
       do throws(ApiError) {
-        guard !batches.isEmpty else {
+        let acknowledgements: [Acknowledgement] = try list.get()
+        guard !acknowledgements.isEmpty else {
           collector.note(nil, at: index)
           continue
         }
-        let acknowledgements: [Acknowledgement] = try Acknowledgement.parse(batches, mayRenew: mayRenew)
         try self.open(id, key, context, joins: false).get().acknowledge(acknowledgements, by: key.member.text) { error in
           // A commit can end on the thread that syncs the disk, which must not read records for the fetch.
           _ = self.node.environment.schedule(after: .zero) { collector.note(error, at: index) }

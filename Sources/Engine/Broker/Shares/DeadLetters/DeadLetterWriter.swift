@@ -43,7 +43,8 @@ final class DeadLetterWriter: Sendable {
       var batch: DeadLetterBatch = DeadLetterBatch(
         group: group, source: log.topicPartition, time: log.surroundings.lease.timestamp(self.node.environment),
         byteCountMax: min(topic.config.maxMessageBytes, topic.config.segmentBytes), copiesRecords: config.copiesDeadLetters)
-      let bytes: ByteBuffer = try batch.build(letters) { config.copiesDeadLetters ? try self.batch(at: $0, of: log) : nil }
+      let source: VerifiedBatchReader = VerifiedBatchReader(log: log)
+      let bytes: ByteBuffer = try batch.build(letters) { config.copiesDeadLetters ? try source.batch(at: $0) : nil }
       let partition: PartitionID = PartitionID(log.topicPartition.partition.rawValue % Int32(topic.slots.count))
       self.produce(bytes, to: topic, partition) { [ranges = batch.ranges] error in
         if let error { fail(error) } else { done(.success(ranges)) }
@@ -82,27 +83,6 @@ final class DeadLetterWriter: Sendable {
       throw ApiError(.invalidConfig, "compaction would drop letters, and rejects those without a key. Set cleanup.policy=delete.")
     }
     return topic
-  }
-
-  /// Nil if retention has deleted the record.
-  private func batch(at offset: Offset, of log: Partition) throws -> ByteBuffer? {
-    let interest: FetchInterest = FetchInterest(
-      topic: .id(log.topicID), partition: log.topicPartition.partition, fetchOffset: offset, currentLeaderEpoch: .unknown,
-      lastFetchedEpoch: .unknown, maxByteCount: 1, logStartOffset: .unknown)
-    func read(mayBlock: Bool) -> FetchRead {
-      PartitionReader(log).read(interest, for: FetchingConsumer(), maxBytes: 1, takesOversizedBatch: true, isPatient: mayBlock)
-    }
-    var result: FetchRead = read(mayBlock: false)
-    if let cold = result.cold {
-      try cold.load()
-      result = read(mayBlock: true)
-    }
-    if result.error == .offsetOutOfRange { return nil }
-    // A new leader's high watermark may not have reached the record yet.
-    if result.error != .none || offset >= result.readableEnd || result.awaitsDownload {
-      throw ApiError(result.error == .none ? .offsetNotAvailable : result.error, "offset \(offset) cannot be read now.")
-    }
-    return try result.slice?.bytes()
   }
 
   private func produce(

@@ -83,6 +83,8 @@ final class SharePartition: Expirable {
     self.state.withLock { ($0.machine.head(now: self.environment.now()), $0.problem, $0.counts) }
   }
 
+  var inFlight: Range<Offset> { self.state.withLock { $0.machine.inFlight } }
+
   /// Where a fetch should read now, if anywhere, or why it cannot.
   func position() -> (offset: Offset?, isReadCommitted: Bool, error: ApiError?) {
     self.state.withLock { state in

@@ -88,9 +88,7 @@ struct ShareReader {
       if scan.batches.last?.range.upperBound ?? offset <= self.share.log.logEndOffset { return scan }
       throw DiskError(.io, operation: "find valid offsets after \(offset) in", path: "a segment")
     } catch {
-      // The next read then finds the damage, and has it repaired.
-      self.share.log.state.withLock { if !$0.attachment.isDetached { $0.log.distrust() } }
-      PartitionReader(self.share.log).noteFailedRead(.disk(error), at: offset)
+      VerifiedBatchReader(log: self.share.log).reportDamage(error, at: offset)
       throw ApiError(.kafkaStorageError)
     }
   }

@@ -189,3 +189,38 @@ def test_empty_disks_do_not_stand_for_a_replica_that_was_never_reported(brokers,
         disk.with_name(f"{disk.name}.original").rename(disk)
     cluster.restart(1)
     cluster.expect_records(OLD + NEW)
+
+
+def test_a_follower_of_the_first_epoch_is_not_recreated_while_its_disk_is_offline(brokers):
+    cluster = brokers(3)
+    first, second = add_disk(cluster)
+    cluster.create_topic([2, 1], WITHOUT_SYNCS)
+    cluster.wait_for_heartbeats(1)
+    killed = threading.Event()
+
+    def drop_reports(frame):
+        if is_report(frame) and not killed.is_set():
+            raise ConnectionError("the report is lost")
+        return frame
+
+    cluster.relay.pass_on = drop_reports
+    cluster.apus("broker", "move-replicas", 1, TOPIC, "--to", second)
+    cluster.wait_for(lambda: not (first / LOG).exists(), "the move")
+    cluster.wait_for_isr(1, 2)
+    cluster.write(NEW)
+    cluster.kill(1)
+    killed.set()
+    away = second.rename(f"{second}.away")
+    second.write_text("")
+    cluster.pause(2)
+    cluster.restart(1)
+    cluster.wait_for_heartbeats(1)
+    cluster.lose_power(2)
+    cluster.restart(2)
+    assert not happens_within(3, cluster.leader_id)
+
+    cluster.stop(1)
+    second.unlink()
+    away.rename(second)
+    cluster.restart(1)
+    cluster.expect_records(OLD + NEW)

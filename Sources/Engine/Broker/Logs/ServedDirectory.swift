@@ -162,10 +162,12 @@ final class ServedDirectories: Sendable {
   func forget(_ partition: TopicPartition) { self.homes.withLock { $0[partition] = nil } }
 
   /// A log directory that is offline, if the replica can be elected without catching up.
-  func offlinePath(thatMayHold image: PartitionImage, of node: NodeID) -> String? {
+  ///
+  /// - Parameter isAtStart: an earlier process may have had the replica, also in the first leader epoch.
+  func offlinePath(thatMayHold image: PartitionImage, of node: NodeID, isAtStart: Bool) -> String? {
     let electable: [NodeID] =
       image.inSyncReplicas + image.eligibleLeaderReplicas + image.lastKnownEligibleLeaderReplicas + image.suspectReplicas
-    guard image.leaderEpoch.rawValue > 0, electable.contains(node) else { return nil }
+    guard isAtStart || image.leaderEpoch.rawValue > 0, electable.contains(node) else { return nil }
     return self.missing.first ?? self.forPartitions.first { $0.health.hasFailed }?.path
   }
 

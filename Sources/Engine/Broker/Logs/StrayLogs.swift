@@ -99,8 +99,10 @@ final class StrayLogs: Sendable {
 
   /// Throws if a replica that can be elected without catching up would start empty while a log directory is offline. Its log may have
   /// moved there before the controller learned of it, and an empty leader would make the other replicas truncate.
-  func requireNoLogInFailedDirectory(_ name: TopicPartition, _ image: PartitionImage, home: ServedDirectory) throws(StorageError) {
-    guard let failed = self.directories.offlinePath(thatMayHold: image, of: self.node.config.nodeID) else { return }
+  func requireNoLogInFailedDirectory(
+    _ name: TopicPartition, _ image: PartitionImage, home: ServedDirectory, isAtStart: Bool
+  ) throws(StorageError) {
+    guard let failed = self.directories.offlinePath(thatMayHold: image, of: self.node.config.nodeID, isAtStart: isAtStart) else { return }
     do throws(DiskError) {
       if try self.node.environment.disk.kind(of: home.store.directory(of: name)) != nil { return }
     } catch { throw .disk(error) }

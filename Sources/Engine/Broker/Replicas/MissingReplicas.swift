@@ -33,6 +33,8 @@ struct LogNeeds: Sendable {
   var mayStartOver: Bool = false
   /// An operator has accepted what it lacks.
   var isGivenUp: Bool = false
+  /// The broker has found no log of it at its start.
+  var isAbsentAtStart: Bool = false
 }
 
 /// Applies `MissingReplicaRule` to the replicas of a starting broker, and to those that open later.
@@ -73,7 +75,11 @@ final class MissingReplicas: Sendable {
         }
         if verdict == .open { continue }
         // The controller has forgotten its directory, which may be one that is offline.
-        if assigned == .lostDirectory, log == .new, self.directories.offlinePath(thatMayHold: partition, of: nodeID) != nil { continue }
+        if assigned == .lostDirectory, log == .new,
+          self.directories.offlinePath(thatMayHold: partition, of: nodeID, isAtStart: true) != nil
+        {
+          continue
+        }
         if verdict == .reportLost { self.assignments.tell(TopicIDPartition(topic.id, name.partition), isIn: .lostDirectory) }
         let home = log == .found ? self.directories.home(of: name).path : nil
         held[name] = HeldReplica(log: log, reason: self.reason(name, assigned, former: former, absent: absent), foundIn: home)

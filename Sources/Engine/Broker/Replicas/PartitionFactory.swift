@@ -55,7 +55,7 @@ final class PartitionFactory: Sendable {
     if let cause = directory.health.failure {
       throw .offline(path: directory.store.directory(of: partition), reason: "its log directory failed: \(cause)")
     }
-    try self.strays.requireNoLogInFailedDirectory(partition, image, home: directory)
+    try self.strays.requireNoLogInFailedDirectory(partition, image, home: directory, isAtStart: needs.isAbsentAtStart)
     try self.strays.setTwinsAside(of: partition, topicID, in: directory, assigned: assigned)
     if needs.mustExist {
       let path: String = directory.store.directory(of: partition)

@@ -158,7 +158,9 @@ final class PartitionLoader: Sendable {
       return nil
     }
     let slot = self.factory.slot(of: name, hold: hold) { () throws(StorageError) in
-      guard present.contains(name) else { return try self.factory.createLog(name, topic.id, partition, config) }
+      guard present.contains(name) else {
+        return try self.factory.createLog(name, topic.id, partition, config, LogNeeds(isAbsentAtStart: true))
+      }
       // One that could not be read or renamed is still there.
       try self.strays.setTwinsAside(of: name, topic.id, in: self.directories.home(of: name), assigned: assigned)
       return try self.factory.loadLog(name, topic.id, partition, config, needs)

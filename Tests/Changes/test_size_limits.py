@@ -1,6 +1,8 @@
-"""Neither recompression nor the backup of a compacted topic makes `retention.bytes` delete records that fit the limit."""
+"""No recompression, backup of a compacted topic or uncommitted write makes `retention.bytes` delete records that fit the limit."""
 
 import json
+
+import pytest
 
 import single_requests as requests
 from changing_cluster import OLD, SMALL_SEGMENTS, happens_within
@@ -81,3 +83,18 @@ def test_a_backup_is_replaced_before_it_becomes_the_remote_log(brokers, tmp_path
     cluster.apus("topic", "alter", TOPIC, *(f"--config={each}" for each in configs))
     cluster.wait_for(lambda: all(int(cluster.segments(number)[0].stem) > len(PADDING) for number in (1, 2)), "local segments are dropped")
     assert not happens_within(1, lambda: cluster.records() != before)
+
+
+@pytest.mark.parametrize("is_tiered", [False, True], ids=["local", "tiered"])
+def test_uncommitted_records_displace_no_committed_ones(brokers, tmp_path, is_tiered):
+    cluster = brokers(3, store_settings(tmp_path / "store") if is_tiered else {})
+    configs = {"segment.bytes": 4096, "retention.ms": -1, "retention.bytes": 30_000, "min.insync.replicas": 2}
+    cluster.create_topic([1, 2, 3], configs | ({"remote.storage.enable": "true"} if is_tiered else {}), records=[])
+    committed = [f"key-{number}:{'a' * 1500}" for number in range(10)]
+    for record in committed:
+        cluster.write([record])
+    cluster.pause(2)
+    cluster.pause(3)
+    for _ in range(24):
+        assert requests.produce(cluster.nodes[1], [f"retry:{'b' * 1500}"], timeout_ms=20) == "REQUEST_TIMED_OUT"
+    assert not happens_within(4, lambda: cluster.segments(1)[0].name != f"{0:020}.log")

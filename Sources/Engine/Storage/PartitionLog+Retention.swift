@@ -136,12 +136,23 @@ extension PartitionLog {
   /// Lets local retention count from now for the segments that a clock has dated later than `latest`. They would fill the disk until then.
   public mutating func noteTime(_ latest: Timestamp) { if self.isTiered { self.segments.noteTime(latest) } }
 
+  /// The config with a size limit that leaves room for the uncommitted records. They can still be cut, so they must displace no others.
+  /// May read an index: on the background lane.
+  public mutating func retentionConfig(highWatermark: Offset) -> LogConfig {
+    var config: LogConfig = self.config
+    guard let limit = config.retentionBytes, limit >= 0, highWatermark < self.logEndOffset else { return config }
+    let committed: Int64 = (try? self.segments.position(of: highWatermark, in: self.segments.index(for: highWatermark))) ?? 0
+    config.retentionBytes = limit + min(self.byteCount(from: highWatermark) - committed, Int64.max - limit)
+    return config
+  }
+
   /// Up to where retention would delete a log that is not tiered. May read time indexes: on the background lane.
   public mutating func expiredEnd(highWatermark: Offset, now: Timestamp) throws(StorageError) -> Offset {
     try self.requireOnline()
+    let config: LogConfig = self.retentionConfig(highWatermark: highWatermark)
     let count: Int = RetentionRule.decide(
       segments: try self.segments.summaries(withTimestamps: self.config.retentionAge != nil), logStartOffset: self.localLogStartOffset,
-      logEndOffset: self.logEndOffset, highWatermark: highWatermark, config: self.config, now: now
+      logEndOffset: self.logEndOffset, highWatermark: highWatermark, config: config, now: now
     ).reasons.count
     return count == 0 ? .zero : count < self.segments.count ? self.segments[count].baseOffset : self.logEndOffset
   }

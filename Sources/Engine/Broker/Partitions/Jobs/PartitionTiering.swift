@@ -50,7 +50,8 @@ struct PartitionTiering: Sendable {
       var (stableEnd, failure): (Offset, StorageError?) = (state.log.logStartOffset, nil)
       do throws(StorageError) { stableEnd = try state.lastStableOffset() } catch { failure = error }
       let expiryTime: Timestamp? = self.partition.surroundings.lease.deletionTime(environment)?.earliest
-      var config: LogConfig = state.log.config
+      let highWatermark: Offset = state.highWatermark
+      var config: LogConfig = state.log.retentionConfig(highWatermark: highWatermark)
       if expiryTime == nil { (config.retentionAge, config.retentionBytes) = (nil, nil) }
       var log: LocalLog = LocalLog(
         role: role, lineage: state.log.lineage, highWatermark: state.highWatermark, lastStableOffset: stableEnd,

@@ -6,7 +6,7 @@ import pytest
 
 import single_requests as requests
 from changing_cluster import OLD, SMALL_SEGMENTS, happens_within
-from compacted_backups import PADDING, compact_away, store_settings, write_padding
+from compacted_backups import PADDING, compact_away, elect_uncleanly, outage, store_settings, write_padding
 from single_requests import TOPIC
 
 GZIP = 1
@@ -97,4 +97,40 @@ def test_uncommitted_records_displace_no_committed_ones(brokers, tmp_path, is_ti
     cluster.pause(3)
     for _ in range(24):
         assert requests.produce(cluster.nodes[1], [f"retry:{'b' * 1500}"], timeout_ms=20) == "REQUEST_TIMED_OUT"
-    assert not happens_within(4, lambda: cluster.segments(1)[0].name != f"{0:020}.log")
+    assert not happens_within(4, lambda: cluster.records()[:1] != committed[:1])
+
+
+def test_the_cut_part_of_a_remote_segment_displaces_nothing(brokers, tmp_path):
+    cluster = brokers(3, store_settings(tmp_path / "store") | {"remote.log.upload.interval.ms": 3_600_000})
+    cluster.store = tmp_path / "store"
+    configs = {"segment.bytes": 4096, "retention.ms": -1, "retention.bytes": 85_000, "remote.storage.enable": "true"}
+    cluster.create_topic([1, 2], configs, records=[])
+
+    def write(name, count):
+        for number in range(count):
+            cluster.write([f"{name}-{number}:{'a' * 1500}"])
+
+    def is_uploaded(base_offset):
+        return any(cluster.store.rglob(f"{base_offset:020}*.log.zst"))
+
+    # The last of these begins the segment that the election cuts.
+    write("kept", 11)
+    cluster.stop(2)
+    cluster.alter("segment.bytes", 1_000_000)
+    cluster.wait_for_metadata()
+    write("lost", 37)
+    cluster.alter("segment.bytes", 4096)
+    cluster.wait_for_metadata()
+    write("lost", 1)
+    cluster.wait_for(lambda: is_uploaded(10), "the large segment's upload")
+    cluster.wait_for_backup(end=48)
+    cluster.kill(1)
+    with outage(cluster):
+        cluster.alter("remote.log.copy.disable", "true")
+        elect_uncleanly(cluster, 2)
+        write("new", 1)
+    cluster.alter("remote.log.copy.disable", "false")
+    write("new", 20)
+    cluster.alter("local.retention.bytes", 5000)
+    cluster.wait_for(lambda: int(cluster.segments(2)[0].name[:20]) >= 20, "local retention")
+    assert not happens_within(4, lambda: not cluster.records()[0].startswith("kept-0:"))

@@ -213,7 +213,10 @@ REGRESSIONS = [
     (9375507, "--nodes 3 --seconds 45 --faults all --load varied --conditions floating-addresses,log-dirs,security,share-groups"),
 ]
 # The same for bugs that are not fixed.
-UNFIXED = []
+UNFIXED = [
+    # A disk error and a power loss interrupt a follower that skips to its tiered leader's local log. Its own then ends at neither offset.
+    (9382223, "--nodes 3 --seconds 75 --faults all --load varied --conditions retention,security,tiered-storage"),
+]
 
 
 def sim(options):

@@ -9,9 +9,13 @@ struct StaticVoterChangeTests {
 
   @Test func everyElectionMustMeetEveryFormerMajority() {
     #expect(Self.change([], [1, 2, 3]) == .becomesNewcomer)
-    for voters: [Int32] in [[1, 2, 3], [1, 2], [1, 2, 4], [1, 2, 3, 4, 5]] { #expect(Self.change([1, 2, 3], voters) == .harmless) }
+    for voters: [Int32] in [[1, 2, 3], [1, 2], [1, 2, 3, 4]] { #expect(Self.change([1, 2, 3], voters) == .harmless) }
     #expect(Self.change([1], [1, 2, 3]) == .harmless)
     #expect(Self.change([1, 2, 3], [1]) == .unsafe && Self.change([1, 2, 3], [1, 4, 5]) == .unsafe)
     #expect(Self.change([1, 2, 3, 4, 5], [1, 2, 3]) == .unsafe)
+  }
+
+  @Test func aFormerMajorityMustMeetEveryNewOne() {
+    #expect(Self.change([1, 2, 3], [1, 2, 4]) == .unsafe && Self.change([1, 2, 3], [1, 2, 3, 4, 5]) == .unsafe)
   }
 }

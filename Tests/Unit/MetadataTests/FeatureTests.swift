@@ -105,6 +105,12 @@ import Testing
     try harness.run(IncrementalAlterConfigs([.init(.defaultBroker, [.init("min.insync.replicas", .delete, nil)])]))
     #expect(try self.code(harness, [Update(self.eligible, 1)]) == .invalidUpdateVersion)
     try harness.run(IncrementalAlterConfigs([.init(.broker(NodeID(1)), [.init("min.insync.replicas", .set, "1")])]))
+    // Until their first heartbeat, the others may have any minimum.
+    #expect(try self.code(harness, [Update(self.eligible, 1)]) == .invalidUpdateVersion)
+    for id in 2...3 as ClosedRange<Int32> {
+      let epoch = try #require(harness.image.broker(NodeID(id))).epoch
+      _ = try harness.heartbeat(id, epoch)
+    }
     try harness.run(UpdateFeatures([Update(self.eligible, 1)]))
     #expect(harness.image.configs(of: .broker(NodeID(1))).isEmpty)
     #expect(harness.image.configs(of: .defaultBroker)["min.insync.replicas"] == "1")

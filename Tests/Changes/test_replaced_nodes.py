@@ -62,13 +62,14 @@ def test_added_static_voters_wait_for_the_former_one(combined):
     assert found.stdout.split() == NEW
 
 
-def test_two_of_three_static_voters_cannot_be_replaced(combined):
+@pytest.mark.parametrize("ids", [[1, 4, 5], [1, 2]], ids=["two replaced", "one removed"])
+def test_a_static_voter_keeps_its_list(combined, ids):
     combined.start()
     node = combined.nodes[1]
     assert node.stop() == 0
-    node.settings["controller.quorum.voters"] = combined.voters.replace(",2@", ",4@").replace(",3@", ",5@")
+    node.settings["controller.quorum.voters"] = ",".join(f"{number}{voter[1:]}" for number, voter in zip(ids, combined.voters.split(",")))
     node.spawn()
     combined.wait_until(lambda: not node.is_running, "the refusal")
-    assert "names the voters [1, 4, 5], which may lack what [1, 2, 3] have committed" in node.log_text()
+    assert f"names the voters {ids}, which may lack what [1, 2, 3] have committed" in node.log_text()
     node.settings["controller.quorum.voters"] = combined.voters
     node.start()

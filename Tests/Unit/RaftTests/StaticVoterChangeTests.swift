@@ -3,19 +3,32 @@ import Raft
 import Testing
 
 struct StaticVoterChangeTests {
-  private static func change(_ former: [Int32], _ voters: [Int32]) -> StaticVoterChange {
-    StaticVoterChange(from: former.map { NodeID($0) }, to: voters.map { NodeID($0) })
+  private static func change(_ former: [Int32], _ voters: [Int32], on node: Int32 = 1, isNewcomer: Bool = false) -> StaticVoterChange {
+    StaticVoterChange(from: former.map { NodeID($0) }, to: voters.map { NodeID($0) }, on: NodeID(node), isNewcomer: isNewcomer)
   }
 
-  @Test func everyElectionMustMeetEveryFormerMajority() {
-    #expect(Self.change([], [1, 2, 3]) == .becomesNewcomer)
-    for voters: [Int32] in [[1, 2, 3], [1, 2], [1, 2, 3, 4]] { #expect(Self.change([1, 2, 3], voters) == .harmless) }
+  @Test func aVoterWithPeersKeepsItsList() {
+    #expect(Self.change([1, 2, 3], [1, 2, 3]) == .harmless)
+    for voters: [Int32] in [[1], [1, 2], [1, 2, 4], [1, 4, 5], [1, 2, 3, 4], [1, 2, 3, 4, 5]] {
+      #expect(Self.change([1, 2, 3], voters) == .unsafe)
+    }
+    #expect(Self.change([1, 2, 3, 4, 5], [1, 2, 3, 4]) == .unsafe)
+  }
+
+  @Test func anOnlyVoterMayBeJoined() {
     #expect(Self.change([1], [1, 2, 3]) == .harmless)
-    #expect(Self.change([1, 2, 3], [1]) == .unsafe && Self.change([1, 2, 3], [1, 4, 5]) == .unsafe)
-    #expect(Self.change([1, 2, 3, 4, 5], [1, 2, 3]) == .unsafe)
+    #expect(Self.change([1], [1, 2, 3], on: 2) == .becomesNewcomer && Self.change([], [1, 2, 3], on: 2) == .becomesNewcomer)
   }
 
-  @Test func aFormerMajorityMustMeetEveryNewOne() {
-    #expect(Self.change([1, 2, 3], [1, 2, 4]) == .unsafe && Self.change([1, 2, 3], [1, 2, 3, 4, 5]) == .unsafe)
+  @Test func brokersCannotReplaceTheVoters() {
+    #expect(Self.change([1], [2, 3, 4], on: 2) == .unsafe && Self.change([1, 2, 3], [4], on: 4) == .unsafe)
+    #expect(Self.change([1], [2, 3, 4], on: 5) == .harmless)
+  }
+
+  @Test func aNewcomerMayCorrectOneID() {
+    for former: [Int32] in [[1, 2, 4], [1, 2], [1, 2, 3, 4]] {
+      #expect(Self.change(former, [1, 2, 3], isNewcomer: true) == .becomesNewcomer)
+    }
+    for voters: [Int32] in [[1], [1, 2], [1, 4, 5]] { #expect(Self.change([1, 2, 3], voters, isNewcomer: true) == .unsafe) }
   }
 }

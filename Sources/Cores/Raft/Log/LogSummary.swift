@@ -42,11 +42,8 @@ public struct LogSummary: Hashable, Sendable {
 
   // MARK: Asking
 
-  /// The voters of a static quorum in order, or none if `node` is not among them. Nil for a dynamic quorum.
-  public func staticVoters(including node: NodeID) -> [NodeID]? {
-    guard self.version < .dynamicVoters else { return nil }
-    return self.voters[node] == nil ? [] : self.voters.voters.map(\.key.node).ordered()
-  }
+  /// The voters of a static quorum in order. Nil for a dynamic quorum.
+  public var staticVoters: [NodeID]? { self.version < .dynamicVoters ? self.voters.voters.map(\.key.node).ordered() : nil }
 
   /// The term of the entry at `index`, or that of the last dropped one at `base.index - 1`; nil outside the log.
   public func term(at index: LogIndex) -> Term? {

@@ -81,8 +81,8 @@ extension RaftDriver {
         hasLostRecords
         || summary.endIndex == .zero && summary.version < .dynamicVoters && voters.voters.count > 1 && voters.contains(config.local)
       var file: QuorumStateFile = QuorumStateFile(disk: store.disk, directory: directory)
-      file.staticVoters = summary.staticVoters(including: config.local.node)
-      let isNewVoter: Bool = summary.endIndex > .zero ? try Self.hasBecomeVoter(&file, isController: config.isController) : false
+      file.staticVoters = summary.staticVoters
+      let isNewVoter: Bool = summary.endIndex > .zero ? try Self.hasBecomeVoter(&file, config) : false
       let state: HardState = try Self.hardState(in: file, of: store, summary.version, isNewcomer: isNewcomer || isNewVoter)
       var mutants: RaftMutant = []
       #if APUS_MUTANTS
@@ -107,13 +107,13 @@ extension RaftDriver {
     return try RecordBatchView(frontOf: ByteBuffer(bytes: try slice.bytes())).header.partitionLeaderEpoch
   }
 
-  /// Whether this node was no voter in its last run. Throws if the list of voters has changed too much.
-  private static func hasBecomeVoter(_ file: inout QuorumStateFile, isController: Bool) throws(MetadataLogError) -> Bool {
-    let former: [NodeID]? = try file.readStaticVoters()
+  /// Whether this node was no voter in its last run. Throws if the list of voters must not change as it has.
+  private static func hasBecomeVoter(_ file: inout QuorumStateFile, _ config: RaftConfig) throws(MetadataLogError) -> Bool {
+    guard let voters = file.staticVoters, let former = try file.readStaticVoters() else { return false }
+    let node: NodeID = config.local.node
     // A voter may get its list back.
-    if isController, file.staticVoters == [] { file.staticVoters = former }
-    guard let voters = file.staticVoters, !voters.isEmpty, let former else { return false }
-    let change: StaticVoterChange = StaticVoterChange(from: former, to: voters)
+    if voters.isEmpty && !former.contains(node) || config.isController && !voters.contains(node) { file.staticVoters = former }
+    let change: StaticVoterChange = StaticVoterChange(from: former, to: voters, on: node, isNewcomer: try file.read()?.isNewcomer == true)
     guard change == .unsafe else { return change == .becomesNewcomer }
     throw MetadataLogError(
       "controller.quorum.voters names the voters \(voters), which may lack what \(former) have committed. Restore the former list, "

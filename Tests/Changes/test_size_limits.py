@@ -1,4 +1,4 @@
-"""No recompression, backup of a compacted topic or uncommitted write makes `retention.bytes` delete records that fit the limit."""
+"""No recompression, late compaction, backup or uncommitted write makes `retention.bytes` delete records that fit the limit."""
 
 import json
 
@@ -65,6 +65,26 @@ def test_a_new_limit_ends_a_running_recompression(brokers):
     cluster.apus("broker", "config", 1, "--set", "log.cleaner.io.max.bytes.per.second=1000000000")
     cluster.wait_for(lambda: not any(log.glob("*.cleaned")), "the recompression ends")
     assert not happens_within(2, lambda: described(cluster)["startOffset"] > 0)
+
+
+def test_a_follower_that_has_not_compacted_does_so_before_it_applies_the_limit(brokers):
+    cluster = brokers(2)
+    cluster.apus("broker", "config", 2, "--set", "log.cleaner.backoff.ms=3600000")
+    cluster.create_topic([1, 2], {"cleanup.policy": "compact,delete", "retention.ms": -1, **SMALL_SEGMENTS}, records=["only:value"])
+    for _ in range(20):
+        cluster.close_segment()
+    cluster.wait_for(lambda: len(cluster.log_bytes(1)) < 15_000, "the leader's compaction")
+    assert len(cluster.log_bytes(2)) > 80_000
+    cluster.alter("retention.bytes", 30_000)
+    cluster.stop(1)
+    assert cluster.wait_for_leader() == 2
+    assert not happens_within(3, lambda: described(cluster)["startOffset"] > 0)
+    cluster.apus("broker", "config", 2, "--set", "log.cleaner.backoff.ms=100")
+    cluster.wait_for(lambda: len(cluster.log_bytes(2)) < 15_000, "the new leader's compaction")
+    assert cluster.records() == ["only:value"]
+    for number in range(20):
+        cluster.write([f"key-{number}:{'x' * 4_000}"])
+    cluster.wait_for(lambda: described(cluster)["startOffset"] > 0, "the limit applies")
 
 
 def test_a_backup_is_replaced_before_it_becomes_the_remote_log(brokers, tmp_path):

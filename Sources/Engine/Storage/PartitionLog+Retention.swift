@@ -147,9 +147,10 @@ extension PartitionLog {
   }
 
   /// Up to where retention would delete a log that is not tiered. May read time indexes: on the background lane.
-  public mutating func expiredEnd(highWatermark: Offset, now: Timestamp) throws(StorageError) -> Offset {
+  public mutating func expiredEnd(highWatermark: Offset, now: Timestamp, limitsSize: Bool = true) throws(StorageError) -> Offset {
     try self.requireOnline()
-    let config: LogConfig = self.retentionConfig(highWatermark: highWatermark)
+    var config: LogConfig = self.retentionConfig(highWatermark: highWatermark)
+    if !limitsSize { config.retentionBytes = nil }
     let count: Int = RetentionRule.decide(
       segments: try self.segments.summaries(withTimestamps: self.config.retentionAge != nil), logStartOffset: self.localLogStartOffset,
       logEndOffset: self.logEndOffset, highWatermark: highWatermark, config: config, now: now

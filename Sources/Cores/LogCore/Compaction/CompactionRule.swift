@@ -38,6 +38,12 @@ public struct CompactionCandidate: Hashable, Sendable {
   /// Whether it is to be done now.
   public func isDue(_ config: CompactionConfig) -> Bool { self.isOverdue || self.dirtyRatio > config.minDirtyRatio }
 
+  /// Whether `retention.bytes` has to wait for this. A follower may have been unable to compact. Once it leads, the old values that its
+  /// leader had removed would displace the only values of other keys.
+  public func precedesSizeLimit(_ config: CompactionConfig, epochStartOffset: Offset) -> Bool {
+    self.isDue(config) && self.firstDirtyOffset < epochStartOffset
+  }
+
   /// Whether this is to be done before `other`, which is of another log.
   public func goesBefore(_ other: CompactionCandidate) -> Bool {
     self.isOverdue == other.isOverdue ? self.dirtyRatio > other.dirtyRatio : self.isOverdue

@@ -37,6 +37,16 @@ extension PartitionLog {
     return candidate.isDue(config) && candidate.endOffset > self.recoveryPoint
   }
 
+  /// Whether a leader has to compact before it applies `retention.bytes`.
+  public mutating func compactionPrecedesSizeLimit(
+    highWatermark: Offset, epochStartOffset: Offset, now: Timestamp
+  ) throws(StorageError) -> Bool {
+    guard let config = self.config.compaction, self.config.retentionBytes != nil else { return false }
+    if self.replacement.isUnderWay { return true }
+    let candidate: CompactionCandidate? = try self.compactionCandidate(below: highWatermark, highWatermark: highWatermark, now: now)
+    return candidate?.precedesSizeLimit(config, epochStartOffset: epochStartOffset) == true
+  }
+
   private mutating func compactionCandidate(
     below end: Offset, highWatermark: Offset, config: CompactionConfig? = nil, now: Timestamp
   ) throws(StorageError) -> CompactionCandidate? {

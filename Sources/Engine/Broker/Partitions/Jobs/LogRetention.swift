@@ -96,6 +96,15 @@ struct LogRetention: Sendable {
     return state.tiering.remote?.uploadedEnd(of: state.log.lineage, configOffset: configOffset) ?? .zero
   }
 
+  /// Whether the size limit waits. It does not for a compaction that will not come, or on a disk that needs the room.
+  private func awaitsCompaction(_ state: inout Partition.State, now: Timestamp) -> Bool {
+    let surroundings: PartitionSurroundings = self.partition.surroundings
+    guard state.log.config.compaction != nil, surroundings.scrubber.rewriter.mayCompact(self.partition.key) else { return false }
+    let (end, start): (Offset, Offset) = (state.highWatermark, state.replica.leader.epochStartOffset)
+    return !surroundings.directory.reserve.isShort
+      && (try? state.log.compactionPrecedesSizeLimit(highWatermark: end, epochStartOffset: start, now: now)) != false
+  }
+
   private func takeSegments(now: Timestamp, isPrepared: Bool = false, isDiskFull: Bool = false) throws(StorageError) -> SegmentRemoval? {
     var (expiryConfig, uploadedEnd): (LogConfig?, Offset) = (nil, .zero)
     let ticket = try self.partition.withAttachedLog { state throws(StorageError) -> RetentionTicket? in
@@ -111,7 +120,9 @@ struct LogRetention: Sendable {
       uploadedEnd = self.uploadedEnd(state)
       var (limit, expiry): (Offset, PendingExpiry) = (state.highWatermark, exchange(&state.expiry, with: PendingExpiry()))
       if expiryTime != nil, !state.log.isTiered {
-        let (end, time): (Offset, Instant) = (try state.log.expiredEnd(highWatermark: limit, now: now), self.partition.environment.now())
+        let limitsSize: Bool = !self.awaitsCompaction(&state, now: now)
+        let end: Offset = try state.log.expiredEnd(highWatermark: limit, now: now, limitsSize: limitsSize)
+        let time: Instant = self.partition.environment.now()
         limit = min(limit, expiry.confirm(upTo: end, logStart: state.log.logStartOffset, confirmedAt: confirmedAt, now: time))
         state.expiry = expiry
       }

@@ -78,7 +78,7 @@ extension PartitionLog {
     try self.finishEmptying(at: text.flatMap(LogFileName.offset(inEmptyingMarker:)) ?? self.logStartOffset, now: now)
   }
 
-  private mutating func emptyAtomically(at start: Offset, marker: String, now: Timestamp) throws(StorageError) {
+  mutating func emptyAtomically(at start: Offset, marker: String, now: Timestamp) throws(StorageError) {
     try self.requireOnline()
     let (path, disk): (String, any DiskPort) = (self.directory + "/" + LogFileName.emptyingMarker, self.store.disk)
     // If this fails, as on a full disk, the log is as before.

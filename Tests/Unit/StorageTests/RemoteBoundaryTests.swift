@@ -127,14 +127,14 @@ struct RemoteBoundaryTests {
     #expect(self.bounds(faulty) == [0, 0, 6])
   }
 
-  @Test func aRestartAfterTheRemoteLogIsAllOrNothing() throws {
+  @Test(arguments: [0, 3]) func aRestartAfterTheRemoteLogIsAllOrNothing(count: Int32) throws {
     var leader = try self.tiered()
     try leader.log.advanceLogStart(to: Offset(1))
     try self.release(&leader, upTo: 4)
     let (summary, producers) = try leader.log.stateAtLocalStart()
     var outcomes: Set<[Int64]> = []
-    for moment in 0..<50 {
-      var follower = try self.tiered(count: 0, seed: UInt64(moment))
+    for moment in 0..<100 {
+      var follower = try self.tiered(count: count, seed: UInt64(moment))
       follower.disk.failPower(afterChanges: moment)
       try? follower.log.restart(after: summary, producers: producers, now: Timestamp(0))
       follower.disk.keepPower()
@@ -145,7 +145,7 @@ struct RemoteBoundaryTests {
       #expect(follower.log.leaderEpochs == summary.epochs)
       #expect(try follower.log.append(self.batch(2), leaderEpoch: 5).isDuplicate)
     }
-    #expect(outcomes == [[0, 0, 0], [1, 4, 4]])
+    #expect(outcomes == [[0, 0, Int64(count)], [0, 0, 0], [1, 4, 4]])
   }
 
   @Test func truncationKeepsTheRemoteRecordsUnlessItReachesThem() throws {

@@ -57,9 +57,10 @@ def test_a_share_group_does_not_skip_a_damaged_batch(brokers, field):
     assert sorted(work(cluster, len(NEW + fillers))) == sorted(NEW + fillers)
 
 
-def test_a_rejected_record_that_is_damaged_is_repaired_and_delivered_again(brokers):
-    """A client rejects a batch whose checksum is wrong."""
-    cluster = brokers(3, {"share.coordinator.state.topic.num.partitions": 1})
+@pytest.mark.parametrize("kind", [AcknowledgeType.REJECT, AcknowledgeType.RELEASE], ids=["rejected", "released"])
+def test_a_damaged_record_is_repaired_and_delivered_again(brokers, kind):
+    """A client gives up a batch whose checksum is wrong."""
+    cluster = brokers(3, {"share.coordinator.state.topic.num.partitions": 1, "group.share.delivery.count.limit": 2})
     cluster.create_topic([1, 2, 3], records=NEW[:1])
     # The leader has verified its file, and has no copy in memory.
     cluster.stop(1)
@@ -72,6 +73,6 @@ def test_a_rejected_record_that_is_damaged_is_repaired_and_delivered_again(broke
         worker.subscribe([TOPIC])
         record = cluster.wait_for(lambda: list(worker.poll(0.2)), "a record")[0]
         flip(cluster.segments(1)[0], b"new-0", "records")
-        worker.acknowledge(record, AcknowledgeType.REJECT)
+        worker.acknowledge(record, kind)
         worker.commit_sync()
     assert work(cluster, 1) == NEW[:1]

@@ -108,7 +108,8 @@ final class ShareFetchApi: Sendable {
     }
     func loaded(_ id: TopicIDPartition) -> SharePartition? { self.partitions.loaded(SharePartitionKey(group: key.group.text, id)) }
     let rejecting: [SharePartition?] = parsed.map { id, list in
-      (try? list.get())?.contains { $0.kind == .reject } == true ? loaded(id) : nil
+      (try? list.get())?.contains { $0.kind == .reject } == true && context.allows(.read, .id(id.topicID), in: self.cache.catalog)
+        ? loaded(id) : nil
     }
     guard let lane = rejecting.lazy.compactMap({ $0?.readingLane }).first else { return self.apply(parsed, key, context, closes, done) }
     self.node.environment.warm([], near: lane) {

@@ -14,9 +14,11 @@ struct BatchScan {
 
   /// Reads until it has passed `recordCount` deliverable offsets from `offset` on.
   ///
+  /// - Parameter deliveredEnd: the records below this were delivered before. A consumer may have failed on their checksum.
   /// - Parameter mayHaveGap: whether compaction can have removed the batch at an offset.
   init(
-    _ slice: RecordSlice, from offset: Offset, recordCount: Int64, aborted: [AbortedTransaction], mayHaveGap: (Offset) -> Bool
+    _ slice: RecordSlice, from offset: Offset, recordCount: Int64, aborted: [AbortedTransaction], deliveredEnd: Offset = .zero,
+    mayHaveGap: (Offset) -> Bool
   ) throws(DiskError) {
     self.slice = slice
     let total: Int = slice.byteCount
@@ -33,11 +35,11 @@ struct BatchScan {
           $0.producerID == header.producerID && $0.firstOffset <= header.baseOffset && header.baseOffset <= $0.lastOffset
         }
       let isDeliverable: Bool = !isAborted && !header.attributes.isControl && header.recordCount > 0
-      // No consumer verifies what the group skips. Only a file is given out unverified.
+      // No consumer verifies what the group skips, and damage must not use up a record's deliveries. Only a file is unverified.
       if case .file = slice {
         let expected: Offset = self.batches.last?.range.upperBound ?? offset
         var isIntact: Bool = header.baseOffset <= expected || mayHaveGap(expected)
-        if isIntact, !isDeliverable {
+        if isIntact, !isDeliverable || max(offset, header.baseOffset) < deliveredEnd {
           let isRead: Bool = window.readableBytes >= header.totalByteCount
           let bytes: ByteBuffer = isRead ? window : try slice.part(position..<position + header.totalByteCount).bytes()
           isIntact = (try? RecordBatchView(frontOf: bytes).checkChecksum()) != nil

@@ -81,9 +81,10 @@ struct ShareReader {
     _ slice: RecordSlice, _ read: FetchRead, from offset: Offset, _ limits: ShareFetchLimits
   ) throws(ApiError) -> BatchScan {
     do throws(DiskError) {
-      let scan: BatchScan = try BatchScan(slice, from: offset, recordCount: limits.acquire.maxRecords, aborted: read.abortedTransactions) {
-        gap in self.share.log.state.withLock { gap < $0.log.gaplessFrom }
-      }
+      let scan: BatchScan = try BatchScan(
+        slice, from: offset, recordCount: limits.acquire.maxRecords, aborted: read.abortedTransactions,
+        deliveredEnd: self.share.inFlight.upperBound
+      ) { gap in self.share.log.state.withLock { gap < $0.log.gaplessFrom } }
       // A damaged offset must not make the group skip records.
       if scan.batches.last?.range.upperBound ?? offset <= self.share.log.logEndOffset { return scan }
       throw DiskError(.io, operation: "find valid offsets after \(offset) in", path: "a segment")

@@ -67,7 +67,8 @@ def test_a_static_voter_keeps_its_list(combined, ids):
     combined.start()
     node = combined.nodes[1]
     assert node.stop() == 0
-    node.settings["controller.quorum.voters"] = ",".join(f"{number}{voter[1:]}" for number, voter in zip(ids, combined.voters.split(",")))
+    voters = zip(ids, combined.voters.split(","), strict=False)
+    node.settings["controller.quorum.voters"] = ",".join(f"{number}{voter[1:]}" for number, voter in voters)
     node.spawn()
     combined.wait_until(lambda: not node.is_running, "the refusal")
     assert f"names the voters {ids}, which may lack what [1, 2, 3] have committed" in node.log_text()

@@ -3,8 +3,8 @@ import Raft
 import Testing
 
 struct StaticVoterChangeTests {
-  private static func change(_ former: [Int32], _ voters: [Int32], on node: Int32 = 1, isNewcomer: Bool = false) -> StaticVoterChange {
-    StaticVoterChange(from: former.map { NodeID($0) }, to: voters.map { NodeID($0) }, on: NodeID(node), isNewcomer: isNewcomer)
+  private static func change(_ former: [Int32], _ voters: [Int32], on node: Int32 = 1) -> StaticVoterChange {
+    StaticVoterChange(from: former.map { NodeID($0) }, to: voters.map { NodeID($0) }, on: NodeID(node))
   }
 
   @Test func aVoterWithPeersKeepsItsList() {
@@ -22,13 +22,7 @@ struct StaticVoterChangeTests {
 
   @Test func brokersCannotReplaceTheVoters() {
     #expect(Self.change([1], [2, 3, 4], on: 2) == .unsafe && Self.change([1, 2, 3], [4], on: 4) == .unsafe)
+    #expect(Self.change([], [2], on: 2) == .unsafe)
     #expect(Self.change([1], [2, 3, 4], on: 5) == .harmless)
-  }
-
-  @Test func aNewcomerMayCorrectOneID() {
-    for former: [Int32] in [[1, 2, 4], [1, 2], [1, 2, 3, 4]] {
-      #expect(Self.change(former, [1, 2, 3], isNewcomer: true) == .becomesNewcomer)
-    }
-    for voters: [Int32] in [[1], [1, 2], [1, 4, 5]] { #expect(Self.change([1, 2, 3], voters, isNewcomer: true) == .unsafe) }
   }
 }

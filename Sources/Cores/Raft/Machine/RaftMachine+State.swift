@@ -148,6 +148,8 @@ extension RaftMachine {
     guard self.termSurvey == nil || !self.isVoter else { return }
     // That leader commits without a majority of the voters that this node would form one with.
     if self.isStatic, self.log.leaderHasOtherVoters { return }
+    // A snapshot may have replaced the entry that shows it.
+    if self.isStatic, self.isVoter, !self.following.leaderVoters.isEmpty, self.following.leaderVoters != self.log.staticVoters { return }
     (self.isNewcomer, self.termSurvey) = (false, nil)
     self.heardVoters = [:]
     self.change(self.hardState)

@@ -60,6 +60,8 @@ struct Following: Hashable, Sendable {
   var since: Instant = .origin
   /// The latest `FetchAnswer.readRound` of this leader.
   var readRound: UInt64 = 0
+  /// Its `FetchAnswer.staticVoters`.
+  var leaderVoters: [NodeID] = []
   /// Since the last successful one.
   var failedFetchCount: Int = 0
   var silence = SilenceDetector(timeout: .zero, heard: .origin)

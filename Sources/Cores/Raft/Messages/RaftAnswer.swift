@@ -56,6 +56,8 @@ public struct FetchAnswer<Entries: Hashable & Sendable>: Hashable, Sendable {
   public var readRound: UInt64 = 0
   /// For voters: the voters that do not respond to the leader's requests.
   public var unreachableVoters: [NodeID] = []
+  /// The voters that the leader was configured with, in order. The driver adds them. Empty from Kafka and older versions.
+  public var staticVoters: [NodeID] = []
   public init(highWatermark: LogIndex, logStart: LogIndex, content: Content) {
     (self.highWatermark, self.logStart, self.content) = (highWatermark, logStart, content)
   }

@@ -139,6 +139,7 @@ extension RaftMachine {
 
   mutating func handleFetchAnswer(_ answer: IncomingAnswer, _ call: PendingCall) {
     guard answer.status.error == .none else { return self.handleFetchError(answer.status, call) }
+    if case .fetch(let fetch) = answer.body { self.following.leaderVoters = fetch.staticVoters }
     guard case .fetch(let fetch) = answer.body, let accepted = self.accept(fetch) else {
       self.trace(.answerIgnored(call.kind, .malformed))
       return self.fail(call)

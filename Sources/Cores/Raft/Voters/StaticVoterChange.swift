@@ -11,15 +11,12 @@ public enum StaticVoterChange: Hashable, Sendable {
   /// A majority of one list could elect a leader without what a majority of the other has committed.
   case unsafe
 
-  /// - Parameter isNewcomer: it has yet to catch up with a leader that counts the former voters, so one wrong ID may be corrected.
-  public init(from former: [NodeID], to voters: [NodeID], on node: NodeID, isNewcomer: Bool) {
-    let (removedCount, addedCount): (Int, Int) = (former.count { !voters.contains($0) }, voters.count { !former.contains($0) })
+  /// - Parameter former: for a newcomer, the list from before it became one. Empty if the node had only bootstrap servers.
+  public init(from former: [NodeID], to voters: [NodeID], on node: NodeID) {
     if former == voters || former == [node] || !voters.contains(node) {
       self = .harmless
-    } else if former.contains(node) {
-      self = isNewcomer && voters.count > 2 && max(removedCount, addedCount) == 1 ? .becomesNewcomer : .unsafe
     } else {
-      self = removedCount == 0 ? .becomesNewcomer : .unsafe
+      self = !former.contains(node) && voters.count > 1 && former.allSatisfy(voters.contains) ? .becomesNewcomer : .unsafe
     }
   }
 }

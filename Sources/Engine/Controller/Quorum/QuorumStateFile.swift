@@ -17,6 +17,8 @@ struct QuorumStateFile: Sendable {
   var isSynced = true
   /// See `LogSummary.staticVoters`.
   var staticVoters: [NodeID]?
+  /// Written instead while an added voter is a newcomer, so that every further edit is compared with these.
+  var votersBeforeJoining: [NodeID]?
   /// Of Apus, and only there while it is true.
   private static var newcomer: String { "isNewcomer" }
   private static var awaitsRecoveredLog: String { "awaitsRecoveredLog" }
@@ -32,6 +34,26 @@ struct QuorumStateFile: Sendable {
   func readStaticVoters() throws(MetadataLogError) -> [NodeID]? {
     guard case .array(let voters)? = try self.readJSON()?["staticVoters"] else { return nil }
     return voters.compactMap { if case .integer(let id) = $0 { Int32(exactly: id).map { NodeID($0) } } else { nil } }
+  }
+
+  /// Returns whether this node becomes a newcomer. Throws if the voters must not change like that.
+  mutating func changeStaticVoters(to voters: [NodeID], _ config: RaftConfig, logDirectory: String) throws(MetadataLogError) -> Bool {
+    guard let former = try self.readStaticVoters() ?? self.rosterVoters(in: logDirectory) else { return false }
+    let node: NodeID = config.local.node
+    // A voter may get its list back.
+    if voters.isEmpty && !former.contains(node) || config.isController && !voters.contains(node) { self.staticVoters = former }
+    let change: StaticVoterChange = StaticVoterChange(from: former, to: voters, on: node)
+    if change == .becomesNewcomer { self.votersBeforeJoining = former }
+    guard change == .unsafe else { return change == .becomesNewcomer }
+    throw MetadataLogError(
+      "the configuration names the voters \(voters), which may lack what \(former) have committed. Restore the former "
+        + "controller.quorum.voters, make the quorum dynamic, and use `apus cluster voters`. If the others are lost, run "
+        + "`apus quorum recover`")
+  }
+
+  private func rosterVoters(in logDirectory: String) -> [NodeID]? {
+    guard let roster = try? DirectoryRoster.read(in: logDirectory, on: self.disk), !roster.isDetached, !roster.isDamaged else { return nil }
+    return roster.voters.isEmpty ? nil : roster.voters
   }
 
   private func readJSON() throws(MetadataLogError) -> JSONValue? {
@@ -80,7 +102,8 @@ struct QuorumStateFile: Sendable {
     ]
     if version < .dynamicVoters {
       members += [("appliedOffset", 0), ("currentVoters", .array([])), ("data_version", 0)]
-      if let voters = self.staticVoters { members.append(("staticVoters", .array(voters.map { .integer(Int64($0.rawValue)) }))) }
+      let stored: [NodeID]? = state.isNewcomer ? self.votersBeforeJoining ?? self.staticVoters : self.staticVoters
+      if let voters = stored { members.append(("staticVoters", .array(voters.map { .integer(Int64($0.rawValue)) }))) }
     } else {
       members += [("votedDirectoryId", .string((state.votedFor?.directory ?? .zero).description)), ("data_version", 1)]
     }

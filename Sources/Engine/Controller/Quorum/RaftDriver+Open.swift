@@ -38,7 +38,10 @@ extension RaftDriver {
       }
       let configured: [Address] = voters.voters.compactMap { $0.key.node == config.local.node ? nil : $0.address(at: config.listener) }
       var (config, voters, version) = (config, voters, version)
-      if let initial = try snapshots.initialQuorum(), let formatted = initial.voters { (voters, version) = (formatted, initial.version) }
+      var isFounder: Bool = version >= .dynamicVoters
+      if let initial = try snapshots.initialQuorum(), let formatted = initial.voters {
+        (voters, version, isFounder) = (formatted, initial.version, false)
+      }
       var summary = LogSummary(voters: voters, version: version)
       try snapshots.removeDownloads()
       let found = try snapshots.list()
@@ -82,7 +85,14 @@ extension RaftDriver {
         || summary.endIndex == .zero && summary.version < .dynamicVoters && voters.voters.count > 1 && voters.contains(config.local)
       var file: QuorumStateFile = QuorumStateFile(disk: store.disk, directory: directory)
       file.staticVoters = summary.staticVoters
-      let isNewVoter: Bool = summary.endIndex > .zero ? try Self.hasBecomeVoter(&file, config) : false
+      var isNewVoter: Bool = false
+      if summary.endIndex > .zero {
+        // Unless the log has made the quorum dynamic, a founder takes over a static one.
+        let configured: [NodeID]? = isFounder && summary.versionHistory.latestIndex < .zero ? [config.local.node] : summary.staticVoters
+        if let configured { isNewVoter = try file.changeStaticVoters(to: configured, config, logDirectory: store.path) }
+        // Without the file, it has forgotten its vote.
+        if summary.voters.voters.count > 1, summary.voters.contains(config.local), try file.read() == nil { isNewVoter = true }
+      }
       let state: HardState = try Self.hardState(in: file, of: store, summary.version, isNewcomer: isNewcomer || isNewVoter)
       var mutants: RaftMutant = []
       #if APUS_MUTANTS
@@ -92,7 +102,7 @@ extension RaftDriver {
         config: config, hardState: state, log: summary, seed: seed, now: environment.now(), mutants: mutants)
       let driver = RaftDriver(
         machine: machine, log: log, snapshots: snapshots, environment: environment, history: history, listener: listener,
-        staticVoters: file.staticVoters)
+        stateFile: file)
       return (driver, report)
     } catch {
       throw error as? MetadataLogError ?? MetadataLogError("\(error)")
@@ -107,26 +117,13 @@ extension RaftDriver {
     return try RecordBatchView(frontOf: ByteBuffer(bytes: try slice.bytes())).header.partitionLeaderEpoch
   }
 
-  /// Whether this node was no voter in its last run. Throws if the list of voters must not change as it has.
-  private static func hasBecomeVoter(_ file: inout QuorumStateFile, _ config: RaftConfig) throws(MetadataLogError) -> Bool {
-    guard let voters = file.staticVoters, let former = try file.readStaticVoters() else { return false }
-    let node: NodeID = config.local.node
-    // A voter may get its list back.
-    if voters.isEmpty && !former.contains(node) || config.isController && !voters.contains(node) { file.staticVoters = former }
-    let change: StaticVoterChange = StaticVoterChange(from: former, to: voters, on: node, isNewcomer: try file.read()?.isNewcomer == true)
-    guard change == .unsafe else { return change == .becomesNewcomer }
-    throw MetadataLogError(
-      "controller.quorum.voters names the voters \(voters), which may lack what \(former) have committed. Restore the former list, "
-        + "make the quorum dynamic, and use `apus cluster voters`. If the others are lost, run `apus quorum recover`")
-  }
-
   /// What this replica has promised. It is made to stand by that even if the process before it could not sync what it wrote: a vote that
   /// was read from the page cache only would be gone with the power, and could be given twice.
   private static func hardState(
     in file: QuorumStateFile, of store: LogDirectory, _ version: KRaftVersion, isNewcomer: Bool
   ) throws(MetadataLogError) -> HardState {
     guard var state = try file.read() else { return HardState(isNewcomer: isNewcomer) }
-    let hasOtherVoters: Bool = try file.readStaticVoters() != file.staticVoters
+    let hasOtherVoters: Bool = try file.readStaticVoters() != file.staticVoters.map { file.votersBeforeJoining ?? $0 }
     if !store.wasClosedCleanly || isNewcomer && !state.isNewcomer || hasOtherVoters {
       state.isNewcomer = state.isNewcomer || isNewcomer
       do throws(DiskError) { try file.write(state, version: version) } catch { throw MetadataLogError("\(error)") }

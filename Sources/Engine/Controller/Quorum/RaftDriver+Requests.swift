@@ -28,7 +28,11 @@ extension RaftDriver {
   /// A fetch of the metadata log (`concernsMetadataLog`).
   public func serve(_ request: Wire.FetchRequest, version: Int16, _ answer: @escaping @Sendable (FetchResponse) -> Void) {
     do throws(QuorumMessageError) {
-      self.receive(.fetch(try request.decoded(version: version))) { reply, bytes in answer(FetchResponse(reply, records: bytes)) }
+      self.receive(.fetch(try request.decoded(version: version))) { [voters = self.stateFile.staticVoters] reply, bytes in
+        var response: FetchResponse = FetchResponse(reply, records: bytes)
+        if case .fetch = reply.body, let voters { response.staticVoters = voters.map(\.rawValue) }
+        answer(response)
+      }
     } catch { answer(FetchResponse(errorCode: .invalidRequest)) }
   }
 

@@ -109,7 +109,7 @@ public final class RaftDriver: Sendable {
 
   init(
     machine: RaftMachine, log: PartitionLog, snapshots: SnapshotFiles, environment: any Environment,
-    history: MetadataHistory?, listener: any QuorumListener, staticVoters: [NodeID]?
+    history: MetadataHistory?, listener: any QuorumListener, stateFile: QuorumStateFile
   ) {
     self.environment = environment
     self.config = machine.config
@@ -119,7 +119,7 @@ public final class RaftDriver: Sendable {
     self.snapshots = snapshots
     self.stateFile = QuorumStateFile(
       disk: environment.disk, directory: log.directory, isSynced: !environment.makes(.leavesQuorumStateUnsynced),
-      staticVoters: staticVoters)
+      staticVoters: stateFile.staticVoters, votersBeforeJoining: stateFile.votersBeforeJoining)
     self.state = Mutex(State(machine: machine, log: log))
   }
 

@@ -103,6 +103,7 @@ extension FetchResponse {
       highWatermark: LogIndex(max(0, partition.highWatermark)), logStart: LogIndex(max(0, partition.logStartOffset)), content: content)
     fetch.readRound = UInt64(clamping: self.readRound)
     fetch.unreachableVoters = self.unreachableVoters.map { NodeID($0) }
+    fetch.staticVoters = self.staticVoters.map { NodeID($0) }
     return IncomingAnswer(status, .fetch(fetch))
   }
 }

@@ -67,7 +67,8 @@ def test_a_new_limit_ends_a_running_recompression(brokers):
     assert not happens_within(2, lambda: described(cluster)["startOffset"] > 0)
 
 
-def test_a_follower_that_has_not_compacted_does_so_before_it_applies_the_limit(brokers):
+@pytest.mark.parametrize("dirty_ratio", [0, 1], ids=["due", "not due"])
+def test_a_follower_that_has_not_compacted_does_so_before_it_applies_the_limit(brokers, dirty_ratio):
     cluster = brokers(2)
     cluster.apus("broker", "config", 2, "--set", "log.cleaner.backoff.ms=3600000")
     cluster.create_topic([1, 2], {"cleanup.policy": "compact,delete", "retention.ms": -1, **SMALL_SEGMENTS}, records=["only:value"])
@@ -76,6 +77,8 @@ def test_a_follower_that_has_not_compacted_does_so_before_it_applies_the_limit(b
     cluster.wait_for(lambda: len(cluster.log_bytes(1)) < 15_000, "the leader's compaction")
     assert len(cluster.log_bytes(2)) > 80_000
     cluster.alter("retention.bytes", 30_000)
+    cluster.apus("topic", "alter", TOPIC, f"--config=min.cleanable.dirty.ratio={dirty_ratio}")
+    cluster.wait_for_metadata()
     cluster.stop(1)
     assert cluster.wait_for_leader() == 2
     assert not happens_within(3, lambda: described(cluster)["startOffset"] > 0)

@@ -37,14 +37,15 @@ extension PartitionLog {
     return candidate.isDue(config) && candidate.endOffset > self.recoveryPoint
   }
 
-  /// Whether a leader has to compact before it applies `retention.bytes`.
+  /// Whether a leader has to compact before it applies `retention.bytes`. That compaction is then overdue.
   public mutating func compactionPrecedesSizeLimit(
     highWatermark: Offset, epochStartOffset: Offset, now: Timestamp
   ) throws(StorageError) -> Bool {
-    guard let config = self.config.compaction, self.config.retentionBytes != nil else { return false }
+    guard let limit = self.config.retentionBytes, limit >= 0, self.byteCount > limit else { return false }
     if self.replacement.isUnderWay { return true }
+    self.compactionDueBefore = epochStartOffset
     let candidate: CompactionCandidate? = try self.compactionCandidate(below: highWatermark, highWatermark: highWatermark, now: now)
-    return candidate?.precedesSizeLimit(config, epochStartOffset: epochStartOffset) == true
+    return candidate?.precedesSizeLimit(epochStartOffset: epochStartOffset) == true
   }
 
   private mutating func compactionCandidate(
@@ -58,8 +59,10 @@ extension PartitionLog {
     if limit <= max(compactedEnd, self.segments.baseOffset) { return nil }
     let summaries = try self.segments.summaries(withTimestamps: config.minLag > .zero)
     let oldest = try self.oldestTimestamp(from: compactedEnd)
-    return CompactionRule.candidate(
+    var candidate: CompactionCandidate? = CompactionRule.candidate(
       segments: summaries, compactedEnd: compactedEnd, limit: limit, oldestDirtyTimestamp: oldest, config: config, now: now)
+    if candidate?.precedesSizeLimit(epochStartOffset: self.compactionDueBefore) == true { candidate?.isOverdue = true }
+    return candidate
   }
 
   /// The time of the first batch of the first segment with records at or after `offset`; the file time if it has none.

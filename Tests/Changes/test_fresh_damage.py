@@ -57,6 +57,25 @@ def test_a_share_group_does_not_skip_a_damaged_batch(brokers, field):
     assert sorted(work(cluster, len(NEW + fillers))) == sorted(NEW + fillers)
 
 
+@pytest.mark.parametrize(("position", "batch_size"), [(25, 10), (6, 600)], ids=["last offset delta", "base offset"])
+def test_a_share_group_takes_no_damaged_offset_for_a_gap(brokers, position, batch_size):
+    cluster = brokers(3, {"share.coordinator.state.topic.num.partitions": 1})
+    cluster.create_topic([1, 2, 3], {"cleanup.policy": "compact", "segment.bytes": 300_000, "min.cleanable.dirty.ratio": 0}, records=[])
+    records = [f"key-{number}:{'x' * 100}" for number in range(3_600)]
+    for start in range(0, len(records), batch_size):
+        cluster.write(records[start:start + batch_size])
+    cluster.wait_for(lambda: "compacted" in cluster.nodes[1].log_text(), "a compaction")
+    reset(cluster)
+    # The leader has then verified its file.
+    assert len(cluster.records()) == len(records)
+    with cluster.segments(1)[0].open("r+b") as file:
+        file.seek(position)
+        byte = file.read(1)[0]
+        file.seek(position)
+        file.write(bytes([byte ^ 4]))
+    assert set(work(cluster, len(records))) == set(records)
+
+
 @pytest.mark.parametrize("kind", [AcknowledgeType.REJECT, AcknowledgeType.RELEASE], ids=["rejected", "released"])
 def test_a_damaged_record_is_repaired_and_delivered_again(brokers, kind):
     """A client gives up a batch whose checksum is wrong."""

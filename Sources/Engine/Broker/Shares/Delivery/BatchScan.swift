@@ -23,7 +23,9 @@ struct BatchScan {
     self.slice = slice
     let total: Int = slice.byteCount
     var (position, wanted, window, windowSize): (Int, Int64, ByteBuffer, Int) = (0, recordCount, ByteBuffer(), BatchHeader.byteCount)
-    while wanted > 0, position < total {
+    // No checksum covers a base offset. Only the next header can show that a gap is not one.
+    var checksGap: Bool = false
+    while wanted > 0 || checksGap, position < total {
       if window.readableBytes < BatchHeader.byteCount { window = try slice.part(position..<min(total, position + windowSize)).bytes() }
       guard let header = window.withUnsafeReadableBytes({ BatchHeader(reading: $0) }), header.magic == 2, header.hasPossibleOffsets,
         header.totalByteCount >= BatchHeader.byteCount, header.totalByteCount <= total - position,
@@ -39,7 +41,9 @@ struct BatchScan {
       if case .file = slice {
         let expected: Offset = self.batches.last?.range.upperBound ?? offset
         var isIntact: Bool = header.baseOffset <= expected || mayHaveGap(expected)
-        if isIntact, !isDeliverable || max(offset, header.baseOffset) < deliveredEnd {
+        checksGap = wanted > 0 && header.baseOffset > expected
+        let lacksRecords: Bool = header.nextOffset - header.baseOffset != Int64(header.recordCount)
+        if isIntact, !isDeliverable || lacksRecords || max(offset, header.baseOffset) < deliveredEnd {
           let isRead: Bool = window.readableBytes >= header.totalByteCount
           let bytes: ByteBuffer = isRead ? window : try slice.part(position..<position + header.totalByteCount).bytes()
           isIntact = (try? RecordBatchView(frontOf: bytes).checkChecksum()) != nil

@@ -213,6 +213,8 @@ REGRESSIONS = [
     (9375507, "--nodes 3 --seconds 45 --faults all --load varied --conditions floating-addresses,log-dirs,security,share-groups"),
     # A disk error and a power loss interrupted a follower that skipped to its tiered leader's local log, and left a part of its own.
     (9382223, "--nodes 3 --seconds 75 --faults all --load varied --conditions retention,security,tiered-storage"),
+    # A rejection whose batch could not be read released the records, and was confirmed nevertheless.
+    (9382581, "--nodes 3 --seconds 75 --faults all --load varied --conditions changes,racks,share-groups"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = []

@@ -117,7 +117,11 @@ final class ShareFetchApi: Sendable {
         guard let share else { return each }
         return (each.id, each.list.map { VerifiedBatchReader(log: share.log).keepingDamaged($0, inFlight: share.inFlight) })
       }
-      self.apply(verified, key, context, closes, done)
+      let wasReleased: [Bool] = zip(parsed, verified).map { (try? $0.list.get()) != (try? $1.list.get()) }
+      let released: ApiError = ApiError(.invalidRecordState, "The broker cannot read the rejected records, and will deliver them again.")
+      self.apply(verified, key, context, closes) { confirmations in
+        done(zip(confirmations, wasReleased).map { each, isReleased in (each.0, each.1 ?? (isReleased ? released : nil)) })
+      }
     }
   }
 

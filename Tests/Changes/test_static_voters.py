@@ -29,6 +29,17 @@ def start_with_one_voter(cluster):
     return grown
 
 
+def restart_as_voters(cluster, grown):
+    """Node 1 goes on as the only one."""
+    for number in (2, 3):
+        assert cluster.nodes[number].stop() == 0
+        cluster.nodes[number].settings = grown[number]
+        cluster.nodes[number].spawn()
+    for number in (2, 3):
+        cluster.nodes[number].wait_until_ready()
+    cluster.wait_replicated(requests.TOPIC)
+
+
 def expect_refusal(cluster, node, voters, former):
     node.spawn()
     cluster.wait_until(lambda: not node.is_running, "the refusal")
@@ -54,11 +65,7 @@ def test_added_voters_wait_for_the_former_one(combined, history):
     nodes, grown = combined.nodes, start_with_one_voter(combined)
     if history == "ran as voters":
         take_snapshots(combined)
-        for number in (2, 3):
-            assert nodes[number].stop() == 0
-            nodes[number].settings = grown[number]
-            nodes[number].start()
-        combined.wait_replicated(requests.TOPIC)
+        restart_as_voters(combined, grown)
     for number in (3, 2):
         nodes[number].kill()
         if history == "lost quorum-state":
@@ -80,9 +87,7 @@ def test_added_voters_wait_for_the_former_one(combined, history):
 
 def test_an_added_voter_cannot_drop_the_former_one(combined):
     node, grown = combined.nodes[2], start_with_one_voter(combined)
-    assert node.stop() == 0
-    node.settings = grown[2]
-    node.start()
+    restart_as_voters(combined, grown)
     assert node.stop() == 0
     node.settings["controller.quorum.voters"] = "4" + combined.voters[1:]
     expect_refusal(combined, node, [2, 3, 4], [1])

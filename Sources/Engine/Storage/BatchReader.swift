@@ -86,7 +86,25 @@ struct BatchReader: Sendable {
     if let epoch = self.expected.epoch(at: header.baseOffset), epoch != header.partitionLeaderEpoch {
       throw self.corrupt("a batch has leader epoch \(header.partitionLeaderEpoch), expected \(epoch)")
     }
+    if header.baseOffset > self.nextOffset, self.segment.sealed == nil, try self.isShifted(header) {
+      throw self.corrupt("a batch has offsets \(header.baseOffset) to \(header.lastOffset), which later batches have")
+    }
     self.heldOffset = nil
+  }
+
+  /// Whether the gap before this batch comes from a damaged base offset. One overlap alone could be the next batch's fault, unless it is as
+  /// large as the gap.
+  private func isShifted(_ header: BatchHeader) throws(StorageError) -> Bool {
+    guard let next = try self.header(after: header.totalByteCount), next.baseOffset < header.nextOffset else { return false }
+    if next.baseOffset == self.nextOffset + (header.nextOffset - header.baseOffset) { return true }
+    return try self.header(after: header.totalByteCount + next.totalByteCount).map { $0.baseOffset < header.nextOffset } == true
+  }
+
+  private func header(after byteCount: Int) throws(StorageError) -> BatchHeader? {
+    guard let bytes = self.window.getSlice(at: self.window.readerIndex + byteCount, length: BatchHeader.byteCount) else {
+      return self.position + Int64(byteCount) < self.segment.byteCount ? try self.segment.header(at: self.position + Int64(byteCount)) : nil
+    }
+    return bytes.withUnsafeReadableBytes { BatchHeader(reading: $0) }.flatMap { $0.totalByteCount >= BatchHeader.byteCount ? $0 : nil }
   }
 
   private func corrupt(_ reason: String) -> StorageError {

@@ -26,6 +26,8 @@ struct FetchRead: Sendable {
   var isIdle = false
   /// Whole batches, as they lie in one segment.
   var slice: RecordSlice?
+  /// The offset at which the next read continues.
+  var sliceEnd: Offset = .unknown
   /// Replaces a small `slice`: see `FetchResponder.copySmall`.
   var copy: ByteBuffer?
   /// There are records that would have to be waited for: see `Environment.warm`.
@@ -63,7 +65,7 @@ struct FetchRead: Sendable {
   /// Takes over what was read of the log.
   mutating func take(_ slice: LogSlice) {
     self.cold = slice.cold
-    self.slice = RecordSlice(slice)
+    (self.slice, self.sliceEnd) = (RecordSlice(slice), slice.nextOffset)
   }
 
   init() {}

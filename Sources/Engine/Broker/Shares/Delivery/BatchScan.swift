@@ -58,6 +58,12 @@ struct BatchScan {
       // One read covers many small batches.
       windowSize = header.totalByteCount < 4 << 10 ? 32 << 10 : BatchHeader.byteCount
     }
+    // The file may go on after the slice.
+    guard checksGap, let end = self.batches.last?.range.upperBound,
+      let bytes = try? slice.part(total..<total + BatchHeader.byteCount).bytes(),
+      let next = bytes.withUnsafeReadableBytes({ BatchHeader(reading: $0) }), next.magic == 2, next.baseOffset < end
+    else { return }
+    throw DiskError(.io, operation: "find valid offsets after \(offset) in", path: "a segment")
   }
 
   /// The batches from the first acquired record to the last.

@@ -86,7 +86,8 @@ struct ShareReader {
         deliveredEnd: self.share.inFlight.upperBound
       ) { gap in self.share.log.state.withLock { gap < $0.log.gaplessFrom } }
       // A damaged offset must not make the group skip records.
-      if scan.batches.last?.range.upperBound ?? offset <= self.share.log.logEndOffset { return scan }
+      let end: Offset = if case .file = slice { read.sliceEnd } else { self.share.log.logEndOffset }
+      if scan.batches.last?.range.upperBound ?? offset <= end { return scan }
       throw DiskError(.io, operation: "find valid offsets after \(offset) in", path: "a segment")
     } catch {
       VerifiedBatchReader(log: self.share.log).reportDamage(error, at: offset)

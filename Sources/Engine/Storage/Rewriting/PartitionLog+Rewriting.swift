@@ -44,6 +44,10 @@ extension PartitionLog {
     guard let limit = self.config.retentionBytes, limit >= 0, self.byteCount > limit else { return false }
     if self.replacement.isUnderWay { return true }
     self.compactionDueBefore = epochStartOffset
+    // The former leader may have closed and compacted the segment that is active here.
+    if self.activeSegmentBaseOffset < epochStartOffset, self.activeSegmentByteCount > 0 { try self.rollActive(now: now) }
+    let isDirty: Bool = self.store.checkpoints.compactedEnd(of: self.topicPartition) < epochStartOffset
+    if isDirty, highWatermark < self.activeSegmentBaseOffset { return true }
     let candidate: CompactionCandidate? = try self.compactionCandidate(below: highWatermark, highWatermark: highWatermark, now: now)
     return candidate?.precedesSizeLimit(epochStartOffset: epochStartOffset) == true
   }

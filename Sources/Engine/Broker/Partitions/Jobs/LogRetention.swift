@@ -96,13 +96,14 @@ struct LogRetention: Sendable {
     return state.tiering.remote?.uploadedEnd(of: state.log.lineage, configOffset: configOffset) ?? .zero
   }
 
-  /// Whether the size limit waits. It does not for a compaction that will not come, or on a disk that needs the room.
+  /// Whether the size limit waits. It does not if the cleaner is off, or on a disk that needs the room.
   private func awaitsCompaction(_ state: inout Partition.State, now: Timestamp) -> Bool {
     let surroundings: PartitionSurroundings = self.partition.surroundings
-    guard state.log.config.compaction != nil, surroundings.scrubber.rewriter.mayCompact(self.partition.key) else { return false }
+    guard state.log.config.compaction != nil, !surroundings.directory.reserve.isShort else { return false }
+    let (compacts, hasFailed): (Bool, Bool) = surroundings.scrubber.rewriter.status(of: self.partition.key)
+    guard compacts else { return false }
     let (end, start): (Offset, Offset) = (state.highWatermark, state.replica.leader.epochStartOffset)
-    return !surroundings.directory.reserve.isShort
-      && (try? state.log.compactionPrecedesSizeLimit(highWatermark: end, epochStartOffset: start, now: now)) != false
+    return hasFailed || (try? state.log.compactionPrecedesSizeLimit(highWatermark: end, epochStartOffset: start, now: now)) != false
   }
 
   private func takeSegments(now: Timestamp, isPrepared: Bool = false, isDiskFull: Bool = false) throws(StorageError) -> SegmentRemoval? {

@@ -17,12 +17,12 @@ struct StaticVoterChangeTests {
 
   @Test func anOnlyVoterMayBeJoined() {
     #expect(Self.change([1], [1, 2, 3]) == .harmless)
-    #expect(Self.change([1], [1, 2, 3], on: 2) == .becomesNewcomer && Self.change([], [1, 2, 3], on: 2) == .becomesNewcomer)
+    #expect(Self.change([1], [1, 2, 3], on: 2) == .becomesNewcomer)
   }
 
   @Test func brokersCannotReplaceTheVoters() {
     #expect(Self.change([1], [2, 3, 4], on: 2) == .unsafe && Self.change([1, 2, 3], [4], on: 4) == .unsafe)
-    #expect(Self.change([], [2], on: 2) == .unsafe)
+    #expect(Self.change([], [2], on: 2) == .unsafe && Self.change([], [2, 3], on: 2) == .unsafe)
     #expect(Self.change([1], [2, 3, 4], on: 5) == .harmless)
   }
 }

@@ -104,6 +104,8 @@ extension RaftMachine {
   private mutating func hear(_ vote: VoteRequest) {
     self.termSurvey?.note(vote.candidate.node, term: vote.term, namesLeader: false)
     if vote.logEnd > self.log.end { self.oldCopyDoubt = nil } else { self.oldCopyDoubt?.explain(vote.term, now: self.now) }
+    // That voter may commit with a majority that this one does not know.
+    if self.log.hasOtherStaticVoters(than: vote.staticVoters) { return self.heardVoters[vote.candidate.node] = nil }
     let isFirst = self.heardVoters[vote.candidate.node] == nil
     self.heardVoters[vote.candidate.node] = HeardVoter(logEnd: vote.logEnd, term: vote.term, at: self.now)
     // The others wait to hear of this one, too.

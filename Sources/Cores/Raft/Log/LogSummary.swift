@@ -42,8 +42,15 @@ public struct LogSummary: Hashable, Sendable {
 
   // MARK: Asking
 
-  /// The voters of a static quorum in order. Nil for a dynamic quorum.
-  public var staticVoters: [NodeID]? { self.version < .dynamicVoters ? self.voters.voters.map(\.key.node).ordered() : nil }
+  /// The configured voters in order, unless the quorum is dynamic by an entry below `end`. A later one can still be cut.
+  public func staticVoters(below end: LogIndex) -> [NodeID]? {
+    self.versionHistory.value(below: end) < .dynamicVoters ? self.voterHistory.oldest.voters.map(\.key.node).ordered() : nil
+  }
+
+  /// - Parameter voters: of another node; empty if it does not say.
+  func hasOtherStaticVoters(than voters: [NodeID]) -> Bool {
+    !voters.isEmpty && self.staticVoters(below: self.endIndex).map { $0 != voters } == true
+  }
 
   /// The term of the entry at `index`, or that of the last dropped one at `base.index - 1`; nil outside the log.
   public func term(at index: LogIndex) -> Term? {

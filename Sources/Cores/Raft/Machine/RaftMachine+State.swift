@@ -149,7 +149,7 @@ extension RaftMachine {
     // That leader commits without a majority of the voters that this node would form one with.
     if self.isStatic, self.log.leaderHasOtherVoters { return }
     // A snapshot may have replaced the entry that shows it.
-    if self.isStatic, self.isVoter, !self.following.leaderVoters.isEmpty, self.following.leaderVoters != self.log.staticVoters { return }
+    if self.isVoter, self.log.hasOtherStaticVoters(than: self.following.leaderVoters) { return }
     (self.isNewcomer, self.termSurvey) = (false, nil)
     self.heardVoters = [:]
     self.change(self.hardState)

@@ -52,6 +52,8 @@ public struct VoteRequest: Hashable, Sendable {
   public var candidate: ReplicaKey
   public var logEnd: LogEnd
   public var isPreVote: Bool
+  /// The voters that the candidate was configured with, in order. The driver adds them. Empty from Kafka and older versions.
+  public var staticVoters: [NodeID] = []
   /// If set, the request delivers a vote and asks for none.
   public var ballot: Ballot?
   public init(clusterID: String?, voter: ReplicaKey?, term: Term, candidate: ReplicaKey, logEnd: LogEnd, isPreVote: Bool) {

@@ -11,12 +11,12 @@ public enum StaticVoterChange: Hashable, Sendable {
   /// A majority of one list could elect a leader without what a majority of the other has committed.
   case unsafe
 
-  /// - Parameter former: for a newcomer, the list from before it became one. Empty if the node had only bootstrap servers.
+  /// - Parameter former: for a newcomer, the list from before it became one. A node that was no voter adds the last leader that it knew.
   public init(from former: [NodeID], to voters: [NodeID], on node: NodeID) {
     if former == voters || former == [node] || !voters.contains(node) {
       self = .harmless
     } else {
-      self = !former.contains(node) && voters.count > 1 && former.allSatisfy(voters.contains) ? .becomesNewcomer : .unsafe
+      self = !former.contains(node) && !former.isEmpty && former.allSatisfy(voters.contains) ? .becomesNewcomer : .unsafe
     }
   }
 }

@@ -1,3 +1,4 @@
+import Base
 import Environment
 import JSON
 import LogCore
@@ -38,10 +39,14 @@ struct QuorumStateFile: Sendable {
 
   /// Returns whether this node becomes a newcomer. Throws if the voters must not change like that.
   mutating func changeStaticVoters(to voters: [NodeID], _ config: RaftConfig, logDirectory: String) throws(MetadataLogError) -> Bool {
-    guard let former = try self.readStaticVoters() ?? self.rosterVoters(in: logDirectory) else { return false }
+    guard var former = try self.readStaticVoters() ?? self.rosterVoters(in: logDirectory) else { return false }
     let node: NodeID = config.local.node
     // A voter may get its list back.
     if voters.isEmpty && !former.contains(node) || config.isController && !voters.contains(node) { self.staticVoters = former }
+    // A broker's own list can be empty or wrong.
+    if !former.contains(node), let leader = try self.read()?.leader, leader != node, !former.contains(leader) {
+      former = (former + [leader]).ordered()
+    }
     let change: StaticVoterChange = StaticVoterChange(from: former, to: voters, on: node)
     if change == .becomesNewcomer { self.votersBeforeJoining = former }
     guard change == .unsafe else { return change == .becomesNewcomer }
@@ -102,11 +107,12 @@ struct QuorumStateFile: Sendable {
     ]
     if version < .dynamicVoters {
       members += [("appliedOffset", 0), ("currentVoters", .array([])), ("data_version", 0)]
-      let stored: [NodeID]? = state.isNewcomer ? self.votersBeforeJoining ?? self.staticVoters : self.staticVoters
-      if let voters = stored { members.append(("staticVoters", .array(voters.map { .integer(Int64($0.rawValue)) }))) }
     } else {
       members += [("votedDirectoryId", .string((state.votedFor?.directory ?? .zero).description)), ("data_version", 1)]
     }
+    // Also in version 1, since the entry that made the quorum dynamic can still be cut.
+    let stored: [NodeID]? = state.isNewcomer ? self.votersBeforeJoining ?? self.staticVoters : self.staticVoters
+    if let voters = stored { members.append(("staticVoters", .array(voters.map { .integer(Int64($0.rawValue)) }))) }
     if state.isNewcomer { members.append((Self.newcomer, .bool(true))) }
     if state.awaitsRecoveredLog { members.append((Self.awaitsRecoveredLog, .bool(true))) }
     let text = BlankChecksum.appended(to: JSONValue.object(members).text)

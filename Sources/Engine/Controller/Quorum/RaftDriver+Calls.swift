@@ -12,7 +12,9 @@ extension RaftDriver {
   func call(_ peer: Peer, _ id: CallID, _ request: RaftRequest, timeout: Duration) {
     switch request {
     case .vote(let vote):
-      peer.call(Wire.VoteRequest(vote), timeout: timeout) {
+      var request: Wire.VoteRequest = Wire.VoteRequest(vote)
+      request.staticVoters = self.staticVoterIDs
+      peer.call(request, timeout: timeout) {
         self.receive($0, id, peer) { response, _ throws(QuorumMessageError) in try response.decoded() }
       }
     case .beginQuorum(let begin):

@@ -84,11 +84,11 @@ extension RaftDriver {
         hasLostRecords
         || summary.endIndex == .zero && summary.version < .dynamicVoters && voters.voters.count > 1 && voters.contains(config.local)
       var file: QuorumStateFile = QuorumStateFile(disk: store.disk, directory: directory)
-      file.staticVoters = summary.staticVoters
+      file.staticVoters = summary.staticVoters(below: committed.read()?.index ?? .zero)
       var isNewVoter: Bool = false
       if summary.endIndex > .zero {
         // Unless the log has made the quorum dynamic, a founder takes over a static one.
-        let configured: [NodeID]? = isFounder && summary.versionHistory.latestIndex < .zero ? [config.local.node] : summary.staticVoters
+        let configured: [NodeID]? = isFounder && summary.versionHistory.latestIndex < .zero ? [config.local.node] : file.staticVoters
         if let configured { isNewVoter = try file.changeStaticVoters(to: configured, config, logDirectory: store.path) }
         // Without the file, it has forgotten its vote.
         if summary.voters.voters.count > 1, summary.voters.contains(config.local), try file.read() == nil { isNewVoter = true }

@@ -9,7 +9,11 @@ import Wire
 extension RaftDriver {
   public func serve(_ request: Wire.VoteRequest, _ answer: @escaping @Sendable (VoteResponse) -> Void) {
     do throws(QuorumMessageError) {
-      self.receive(.vote(try request.decoded())) { reply, _ in answer(VoteResponse(reply)) }
+      self.receive(.vote(try request.decoded())) { [voters = self.staticVoterIDs] reply, _ in
+        var response: VoteResponse = VoteResponse(reply)
+        if reply.reverseVote != nil { response.staticVoters = voters }
+        answer(response)
+      }
     } catch { answer(VoteResponse(errorCode: .invalidRequest)) }
   }
 
@@ -28,9 +32,9 @@ extension RaftDriver {
   /// A fetch of the metadata log (`concernsMetadataLog`).
   public func serve(_ request: Wire.FetchRequest, version: Int16, _ answer: @escaping @Sendable (FetchResponse) -> Void) {
     do throws(QuorumMessageError) {
-      self.receive(.fetch(try request.decoded(version: version))) { [voters = self.stateFile.staticVoters] reply, bytes in
+      self.receive(.fetch(try request.decoded(version: version))) { [voters = self.staticVoterIDs] reply, bytes in
         var response: FetchResponse = FetchResponse(reply, records: bytes)
-        if case .fetch = reply.body, let voters { response.staticVoters = voters.map(\.rawValue) }
+        if case .fetch = reply.body { response.staticVoters = voters }
         answer(response)
       }
     } catch { answer(FetchResponse(errorCode: .invalidRequest)) }

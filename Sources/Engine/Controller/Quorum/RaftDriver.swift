@@ -98,6 +98,8 @@ public final class RaftDriver: Sendable {
 
   let environment: any Environment
   let stateFile: QuorumStateFile
+  /// Told to other nodes, whose configuration may name other voters.
+  let staticVoterIDs: [Int32]
   let snapshots: SnapshotFiles
   let config: RaftConfig
   /// Nil: what snapshots replace goes at once.
@@ -117,6 +119,7 @@ public final class RaftDriver: Sendable {
     self.clientID = "node-\(machine.config.local.node)"
     self.listener = listener
     self.snapshots = snapshots
+    self.staticVoterIDs = stateFile.staticVoters?.map(\.rawValue) ?? []
     self.stateFile = QuorumStateFile(
       disk: environment.disk, directory: log.directory, isSynced: !environment.makes(.leavesQuorumStateUnsynced),
       staticVoters: stateFile.staticVoters, votersBeforeJoining: stateFile.votersBeforeJoining)

@@ -30,6 +30,7 @@ extension Wire.VoteRequest {
       candidate: ReplicaKey(NodeID(partition.replicaId), partition.replicaDirectoryId),
       logEnd: LogEnd(epoch: partition.lastOffsetEpoch, offset: partition.lastOffset), isPreVote: partition.preVote)
     request.ballot = self.ballots.first.map { .init(isPreVote: $0.preVote, isGranted: $0.voteGranted) }
+    request.staticVoters = self.staticVoters.map { NodeID($0) }
     return request
   }
 }
@@ -75,6 +76,7 @@ extension VoteResponse {
         candidate: ReplicaKey(NodeID(vote.replicaId), vote.replicaDirectoryId),
         logEnd: LogEnd(epoch: vote.lastOffsetEpoch, offset: vote.lastOffset), isPreVote: vote.preVote)
     }
+    answer.reverseVote?.staticVoters = self.staticVoters.map { NodeID($0) }
     return answer
   }
 }

@@ -5,7 +5,6 @@ import pytest
 import single_requests as requests
 from changing_cluster import NEW, happens_within
 from Harness.cluster import Cluster
-from Harness.ports import free_ports
 
 METADATA = "__cluster_metadata-0"
 
@@ -22,6 +21,7 @@ def start_with_one_voter(cluster, brokers_know_voter=True):
     grown = {number: dict(node.settings) for number, node in cluster.nodes.items()}
     for number, node in cluster.nodes.items():
         node.settings["controller.quorum.voters"] = cluster.voters.split(",")[0]
+        node.arguments = ["--cluster-id", cluster.cluster_id]
         if number > 1:
             node.settings |= {"process.roles": "broker", "listeners": node.settings["listeners"].split(",")[0]}
             if not brokers_know_voter:
@@ -101,18 +101,6 @@ def test_brokers_with_bootstrap_servers_cannot_replace_the_voter(combined):
     assert node.stop() == 0
     node.settings = grown[2] | {"controller.quorum.voters": combined.voters.split(",", 1)[1]}
     expect_refusal(combined, node, [2, 3], [1])
-
-
-def test_added_voters_do_not_count_one_that_has_other_voters(combined):
-    nodes, grown = combined.nodes, start_with_one_voter(combined)
-    for number in (3, 2, 1):
-        assert nodes[number].stop() == 0
-        nodes[number].settings = grown[number]
-    nodes[1].settings["controller.quorum.voters"] += "".join(f",{4 + index}@127.0.0.1:{port}" for index, port in enumerate(free_ports(2)))
-    for node in nodes.values():
-        node.spawn()
-    assert not happens_within(4, lambda: any("became the active controller" in node.log_text() for node in nodes.values()))
-    assert all(node.is_running for node in nodes.values())
 
 
 @pytest.mark.parametrize("ids", [[1, 4, 5], [1, 2]], ids=["two replaced", "one removed"])

@@ -63,6 +63,14 @@ struct VoteTests {
     #expect(replica.ask(.vote(Replica.vote(2, 4, log: (3, 7))))?.body == .vote(isGranted: true))
   }
 
+  @Test(arguments: [3, 5] as [Int32]) func aNewcomerTakesNoWordFromACandidateWithOtherVoters(voterCount: Int32) {
+    var replica = Replica(1, version: .staticVoters, state: HardState(isNewcomer: true))
+    var vote = Replica.vote(2, 3, log: (3, 5), isPreVote: true)
+    vote.staticVoters = (1...voterCount).map { NodeID($0) }
+    _ = replica.ask(.vote(vote))
+    #expect(replica.ask(.vote(Replica.vote(3, 3, log: (3, 6), isPreVote: true)))?.body == .vote(isGranted: voterCount == 3))
+  }
+
   @Test("A voter of a static quorum with a new disk votes only for a log as long as all others', and in no term that they have known")
   func newcomer() {
     var replica = Replica(1, version: .staticVoters, state: HardState(isNewcomer: true))

@@ -205,6 +205,22 @@ import Testing
     #expect(elections.nextDeadline == nil && !elections.isAsking(about: id))
   }
 
+  @Test(arguments: [false, true]) func aForcedElectionEndsWithItsOutage(hadLeader: Bool) throws {
+    let (harness, id) = try self.lost(unclean: false)
+    let partition = try #require(harness.image.partition(id))
+    var question = try #require(UncleanElections.Question(id, partition, on: harness.machine))
+    var elections = UncleanElections()
+    var effects: [UncleanElections.Effect] = []
+    elections.handle(.begin(question, isForced: true), now: .origin, into: &effects)
+    question.partitionEpoch = PartitionEpoch(question.partitionEpoch.rawValue + 2)
+    if hadLeader { question.leaderEpoch = LeaderEpoch(question.leaderEpoch.rawValue + 2) }
+    elections.handle(.begin(question, isForced: false), now: .origin, into: &effects)
+    let two = UncleanElections.LogEnd(NodeID(2), leaderEpoch: LeaderEpoch(1), endOffset: Offset(1))
+    elections.handle(.answered(id, question.partitionEpoch, two), now: .origin, into: &effects)
+    elections.handle(.timeAdvanced, now: .origin + .seconds(1), into: &effects)
+    #expect(effects.last == .elect(ElectUncleanLeader(id, partitionEpoch: question.partitionEpoch, logEnds: [two], isForced: !hadLeader)))
+  }
+
   @Test func timeIsUp() throws {
     let (harness, id) = try self.lost(unclean: true)
     let question = self.question(harness)

@@ -146,7 +146,8 @@ public struct UncleanElections: Sendable, Equatable {
     }
     // Requests with many questions are put one after the other.
     let end = now + self.answerTimeout * (1 + self.inquiries.count / Self.questionsMax)
-    let wasForced = self.inquiries[question.partition]?.isForced ?? false
+    // In a later leader epoch, it is another outage than the one that the operator has seen.
+    let wasForced = self.inquiries[question.partition].map { $0.isForced && $0.question.leaderEpoch == question.leaderEpoch } ?? false
     self.inquiries[question.partition] = Inquiry(
       question: question, isForced: isForced || wasForced, open: question.replicas, end: end)
     self.nextDeadline = min(self.nextDeadline ?? end, end)

@@ -46,7 +46,7 @@ def restart_as_voters(cluster, grown):
 def expect_refusal(cluster, node, voters, former):
     node.spawn()
     cluster.wait_until(lambda: not node.is_running, "the refusal")
-    assert f"names the voters {voters}, which may lack what {former} have committed" in node.log_text()
+    assert f"would run with the voters {voters}, which may lack what {former} have committed" in node.log_text()
 
 
 def take_snapshots(cluster):

@@ -51,9 +51,9 @@ struct QuorumStateFile: Sendable {
     if change == .becomesNewcomer { self.votersBeforeJoining = former }
     guard change == .unsafe else { return change == .becomesNewcomer }
     throw MetadataLogError(
-      "the configuration names the voters \(voters), which may lack what \(former) have committed. Restore the former "
-        + "controller.quorum.voters, make the quorum dynamic, and use `apus cluster voters`. If the others are lost, run "
-        + "`apus quorum recover`")
+      "this node would run with the voters \(voters), which may lack what \(former) have committed. Restore the former "
+        + "controller.quorum.voters, and start without --standalone. Only a dynamic quorum can change its voters. If the former "
+        + "ones cannot form a quorum, as after a mistyped ID, run `apus quorum recover`")
   }
 
   private func rosterVoters(in logDirectory: String) -> [NodeID]? {

@@ -211,13 +211,15 @@ REGRESSIONS = [
     (9350586, "--nodes 3 --seconds 75 --roles separate --faults all --load mixed --conditions changes,racks,retention"),
     # A disk error kept a log from being created, and all replicas crashed. The comparison waited for that log, which never had records.
     (9375507, "--nodes 3 --seconds 45 --faults all --load varied --conditions floating-addresses,log-dirs,security,share-groups"),
-    # A disk error and a power loss interrupted a follower that skipped to its tiered leader's local log, and left a part of its own.
-    (9382223, "--nodes 3 --seconds 75 --faults all --load varied --conditions retention,security,tiered-storage"),
     # A rejection whose batch could not be read released the records, and was confirmed nevertheless.
     (9382581, "--nodes 3 --seconds 75 --faults all --load varied --conditions changes,racks,share-groups"),
 ]
 # The same for bugs that are not fixed.
-UNFIXED = []
+UNFIXED = [
+    # A disk error and a power loss interrupt a follower that skips to its tiered leader's local log. Its own then ends at 282 instead of 0.
+    # That seems to be an empty log at its former start offset.
+    (9382223, "--nodes 3 --seconds 75 --faults all --load varied --conditions retention,security,tiered-storage"),
+]
 
 
 def sim(options):

@@ -13,5 +13,6 @@ def test_the_overview_says_what_each_rack_is_needed_for(open_page, tmp_path):
         page = open_page(f"http://{cluster.nodes[1].settings['http.listener']}")
         expect(page.get_by_text("Without rack <b>west")).to_contain_text("the quorum holds, writes continue")
         expect(page.get_by_role("list", name="Warnings")).to_contain_text("Without rack z (node 3), the quorum is lost")
+        assert not page.evaluate("window.harmed")
         # The page must not poll a cluster that has stopped.
         page.goto("about:blank")

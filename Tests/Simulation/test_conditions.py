@@ -213,13 +213,11 @@ REGRESSIONS = [
     (9375507, "--nodes 3 --seconds 45 --faults all --load varied --conditions floating-addresses,log-dirs,security,share-groups"),
     # A rejection whose batch could not be read released the records, and was confirmed nevertheless.
     (9382581, "--nodes 3 --seconds 75 --faults all --load varied --conditions changes,racks,share-groups"),
-]
-# The same for bugs that are not fixed.
-UNFIXED = [
-    # A disk error and a power loss interrupt a follower that skips to its tiered leader's local log. Its own then ends at 282 instead of 0.
-    # That seems to be an empty log at its former start offset.
+    # A disk error interrupted a follower that restarted at its leader's log start offset. It came back empty at its own.
     (9382223, "--nodes 3 --seconds 75 --faults all --load varied --conditions retention,security,tiered-storage"),
 ]
+# The same for bugs that are not fixed.
+UNFIXED = []
 
 
 def sim(options):

@@ -45,11 +45,7 @@ extension PartitionLog {
 
   /// Replaces the log with one that has only these remote records. A crash on the way leaves it empty at offset 0. Blocks.
   public mutating func restart(after summary: RemoteLogSummary, producers: [UInt8]?, now: Timestamp) throws(StorageError) {
-    do throws(StorageError) { try self.emptyAtomically(at: .zero, marker: "0\n", now: now) } catch {
-      // Without room for the marker, only emptying the log helps. A crash may then leave its beginning.
-      guard case .disk(let cause) = error, cause.kind == .noSpace, self.state == .online else { throw error }
-      try self.restart(at: .zero, now: now)
-    }
+    try self.restart(at: .zero, now: now)
     let (disk, end): (any DiskPort, Offset) = (self.store.disk, summary.endOffset)
     do throws(StorageError) {
       try self.segments.removeAll(restartingAt: end)

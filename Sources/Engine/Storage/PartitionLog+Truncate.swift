@@ -62,12 +62,17 @@ extension PartitionLog {
     try self.emptyAtomically(at: start, marker: "", now: now)
   }
 
-  /// Like `truncateFully`, for a follower. If its log has reached `offset`, it may be electable, so a crash must not leave a shorter one.
-  /// Nor a part of a compacted one, which would pass for its intact beginning.
+  /// Like `truncateFully`, for a follower. A crash leaves the log as it was, or empty at `offset`.
   public mutating func restart(at offset: Offset, now: Timestamp) throws(StorageError) {
     let hasReached: Bool = offset > self.logStartOffset && offset <= self.logEndOffset
-    guard hasReached || self.compactedEnd > .zero || self.isIncompleteCopy else { return try self.truncateFully(to: offset, now: now) }
-    try self.emptyAtomically(at: offset, marker: "\(offset.rawValue)\n", now: now)
+    // A log that has reached `offset` may be electable, and a part of a compacted one would pass for its intact beginning.
+    let mustBeAtomic: Bool = hasReached || self.compactedEnd > .zero || self.isIncompleteCopy
+    guard mustBeAtomic || self.logEndOffset > self.logStartOffset else { return try self.truncateFully(to: offset, now: now) }
+    do throws(StorageError) { try self.emptyAtomically(at: offset, marker: "\(offset.rawValue)\n", now: now) } catch {
+      // Without room for the marker, only emptying the log helps.
+      guard !mustBeAtomic, case .disk(let cause) = error, cause.kind == .noSpace, self.state == .online else { throw error }
+      try self.truncateFully(to: offset, now: now)
+    }
   }
 
   /// Finishes what a crash has interrupted.
@@ -78,7 +83,7 @@ extension PartitionLog {
     try self.finishEmptying(at: text.flatMap(LogFileName.offset(inEmptyingMarker:)) ?? self.logStartOffset, now: now)
   }
 
-  mutating func emptyAtomically(at start: Offset, marker: String, now: Timestamp) throws(StorageError) {
+  private mutating func emptyAtomically(at start: Offset, marker: String, now: Timestamp) throws(StorageError) {
     try self.requireOnline()
     let (path, disk): (String, any DiskPort) = (self.directory + "/" + LogFileName.emptyingMarker, self.store.disk)
     // If this fails, as on a full disk, the log is as before.

@@ -148,6 +148,20 @@ struct RemoteBoundaryTests {
     #expect(outcomes == [[0, 0, Int64(count)], [0, 0, 0], [1, 4, 4]])
   }
 
+  @Test func aRestartAtTheLeadersStartIsAllOrNothing() throws {
+    var outcomes: Set<[Int64]> = []
+    for moment in 0..<100 {
+      var follower = try self.tiered(count: 3, seed: UInt64(moment))
+      follower.disk.failPower(afterChanges: moment)
+      try? follower.log.restart(at: Offset(9), now: Timestamp(0))
+      follower.disk.keepPower()
+      follower.disk.losePower()
+      try follower.reopen()
+      outcomes.insert(self.bounds(follower))
+    }
+    #expect(outcomes == [[0, 0, 3], [9, 9, 9]])
+  }
+
   @Test func truncationKeepsTheRemoteRecordsUnlessItReachesThem() throws {
     var faulty = try self.tiered()
     try self.release(&faulty, upTo: 4)

@@ -39,7 +39,9 @@ struct QuorumStateFile: Sendable {
 
   /// Returns whether this node becomes a newcomer. Throws if the voters must not change like that.
   mutating func changeStaticVoters(to voters: [NodeID], _ config: RaftConfig, logDirectory: String) throws(MetadataLogError) -> Bool {
-    guard var former = try self.readStaticVoters() ?? self.rosterVoters(in: logDirectory) else { return false }
+    var stored: [NodeID]? = try self.readStaticVoters()
+    if stored == nil { stored = try self.rosterVoters(in: logDirectory) }
+    guard var former = stored else { return false }
     let node: NodeID = config.local.node
     // A voter may get its list back.
     if voters.isEmpty && !former.contains(node) || config.isController && !voters.contains(node) { self.staticVoters = former }
@@ -56,8 +58,10 @@ struct QuorumStateFile: Sendable {
         + "ones cannot form a quorum, as after a mistyped ID, run `apus quorum recover`")
   }
 
-  private func rosterVoters(in logDirectory: String) -> [NodeID]? {
-    guard let roster = try? DirectoryRoster.read(in: logDirectory, on: self.disk), !roster.isDetached, !roster.isDamaged else { return nil }
+  private func rosterVoters(in logDirectory: String) throws(MetadataLogError) -> [NodeID]? {
+    let roster: DirectoryRoster?
+    do throws(DiskError) { roster = try DirectoryRoster.read(in: logDirectory, on: self.disk) } catch { throw MetadataLogError("\(error)") }
+    guard let roster, !roster.isDetached, !roster.isDamaged else { return nil }
     return roster.voters.isEmpty ? nil : roster.voters
   }
 

@@ -115,6 +115,51 @@ def test_a_new_leader_also_compacts_its_active_segment_before_it_applies_the_lim
     assert not happens_within(1, lambda: described(cluster)["startOffset"] > 0)
 
 
+@pytest.mark.parametrize("restarts", [False, True], ids=["elected", "elected and restarted"])
+def test_tombstones_that_the_former_leader_had_removed_displace_nothing(brokers, restarts):
+    cluster = brokers(3)
+    cluster.apus("broker", "config", 2, "--set", "log.cleaner.backoff.ms=3600000")
+    configs = {"cleanup.policy": "compact,delete", "retention.ms": -1, "delete.retention.ms": 100, **SMALL_SEGMENTS}
+    cluster.create_topic([1, 2], configs, records=["only:value"])
+    for number in range(16):
+        cluster.write([f"{number}{'k' * 3_000}"])
+
+    def is_compacted():
+        cluster.close_segment()
+        return happens_within(0.5, lambda: len(cluster.log_bytes(1)) < 15_000)
+
+    cluster.wait_for(is_compacted, "the leader removes the tombstones")
+    cluster.alter("delete.retention.ms", 3_600_000)
+    cluster.alter("retention.bytes", 30_000)
+    cluster.stop(1)
+    assert cluster.wait_for_leader() == 2
+    cluster.apus("broker", "config", 2, "--set", "log.cleaner.backoff.ms=100")
+    cluster.wait_for(lambda: "log compacted" in cluster.nodes[2].log_text(), "the new leader's compaction")
+    if restarts:
+        cluster.stop(2)
+        cluster.restart(2)
+    cluster.close_segment()
+    assert not happens_within(3, lambda: described(cluster)["startOffset"] > 0)
+    for number in range(20):
+        cluster.write([f"key-{number}:{'x' * 4_000}"])
+    cluster.wait_for(lambda: described(cluster)["startOffset"] > 0, "the limit applies")
+
+
+def test_a_raised_compaction_lag_makes_a_new_leader_wait(brokers):
+    cluster = brokers(2)
+    cluster.apus("broker", "config", 2, "--set", "log.cleaner.backoff.ms=3600000")
+    cluster.create_topic([1, 2], {"cleanup.policy": "compact,delete", "retention.ms": -1, **SMALL_SEGMENTS}, records=["only:value"])
+    for _ in range(12):
+        cluster.close_segment()
+    cluster.wait_for(lambda: len(cluster.log_bytes(1)) < 15_000, "the leader's compaction")
+    cluster.alter("min.compaction.lag.ms", 3_600_000)
+    cluster.alter("retention.bytes", 30_000)
+    cluster.stop(1)
+    assert cluster.wait_for_leader() == 2
+    cluster.apus("broker", "config", 2, "--set", "log.cleaner.backoff.ms=100")
+    assert not happens_within(3, lambda: described(cluster)["startOffset"] > 0)
+
+
 def test_a_log_that_cannot_be_compacted_is_not_cut_to_the_limit(brokers):
     cluster = brokers(1)
     cluster.apus("broker", "config", 1, "--set", "log.cleaner.backoff.ms=3600000")

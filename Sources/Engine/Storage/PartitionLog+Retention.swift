@@ -138,8 +138,9 @@ extension PartitionLog {
 
   /// The config with a size limit that leaves room for the uncommitted records. They can still be cut, so they must displace no others.
   /// May read an index: on the background lane.
-  public mutating func retentionConfig(highWatermark: Offset) -> LogConfig {
+  public mutating func retentionConfig(highWatermark: Offset, sizeLimit: Int64?) -> LogConfig {
     var config: LogConfig = self.config
+    config.retentionBytes = sizeLimit
     guard let limit = config.retentionBytes, limit >= 0, highWatermark < self.logEndOffset else { return config }
     let committed: Int64 = (try? self.segments.position(of: highWatermark, in: self.segments.index(for: highWatermark))) ?? 0
     config.retentionBytes = limit + min(self.byteCount(from: highWatermark) - committed, Int64.max - limit)
@@ -147,10 +148,9 @@ extension PartitionLog {
   }
 
   /// Up to where retention would delete a log that is not tiered. May read time indexes: on the background lane.
-  public mutating func expiredEnd(highWatermark: Offset, now: Timestamp, limitsSize: Bool = true) throws(StorageError) -> Offset {
+  public mutating func expiredEnd(highWatermark: Offset, now: Timestamp, sizeLimit: Int64?) throws(StorageError) -> Offset {
     try self.requireOnline()
-    var config: LogConfig = self.retentionConfig(highWatermark: highWatermark)
-    if !limitsSize { config.retentionBytes = nil }
+    let config: LogConfig = self.retentionConfig(highWatermark: highWatermark, sizeLimit: sizeLimit)
     let count: Int = RetentionRule.decide(
       segments: try self.segments.summaries(withTimestamps: self.config.retentionAge != nil), logStartOffset: self.localLogStartOffset,
       logEndOffset: self.logEndOffset, highWatermark: highWatermark, config: config, now: now

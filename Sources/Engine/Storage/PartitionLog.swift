@@ -49,8 +49,7 @@ public struct PartitionLog: Sendable {
   var segmentList: SegmentListFile
   /// The next compaction begins here, because the checkpoint is not of these segments.
   var recompactionStart: Offset?
-  /// The size limit waits for the compaction of the records below this offset.
-  var compactionDueBefore: Offset = .zero
+  var inherited: InheritedRecords = InheritedRecords()
   /// The lowest offset at which a truncation has ended the log since `takeLowestStart`.
   var lowestCut: Offset = Offset(.max)
 

@@ -34,13 +34,11 @@ public struct CompactionCandidate: Hashable, Sendable {
   public var dirtyByteCount: Int64
   /// A record waits for longer than `max.compaction.lag.ms`, or the size limit waits.
   public var isOverdue: Bool
+  /// The round counts the tombstones that it leaves below this offset. See `InheritedRecords`.
+  public var inheritedEnd: Offset = .zero
 
   /// Whether it is to be done now.
   public func isDue(_ config: CompactionConfig) -> Bool { self.isOverdue || self.dirtyRatio > config.minDirtyRatio }
-
-  /// Whether `retention.bytes` has to wait for this. A follower may have been unable to compact. Once it leads, the old values that its
-  /// leader had removed would displace the only values of other keys. The dirty ratio must not matter: it falls during a round.
-  public func precedesSizeLimit(epochStartOffset: Offset) -> Bool { self.firstDirtyOffset < epochStartOffset }
 
   /// Whether this is to be done before `other`, which is of another log.
   public func goesBefore(_ other: CompactionCandidate) -> Bool {

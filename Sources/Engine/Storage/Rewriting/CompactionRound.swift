@@ -18,6 +18,9 @@ public struct CompactionReport: Hashable, Sendable {
   public var endOffset = Offset.zero
   /// Records before the first dirty offset have never been compacted. They are probably from an old copy of the partition's directory.
   var foundUncompacted: Bool = false
+  var inheritedEnd: Offset = .zero
+  /// Of the tombstones and markers below `inheritedEnd` that are left to expire, each with an even share of its batch.
+  var inheritedTombstoneByteCount: Int64 = 0
 }
 
 /// One round of compaction of one log: first it learns the last offset of each key in what was not compacted yet, then it writes the
@@ -91,7 +94,7 @@ struct CompactionRound: ~Copyable {
       } else if let replacement = try self.finishSegment() {
         return .replace(replacement)
       } else {
-        self.report.endOffset = self.endOffset
+        (self.report.endOffset, self.report.inheritedEnd) = (self.endOffset, self.candidate.inheritedEnd)
         self.report.keyCount = self.keys.count
         return .compacted(self.report)
       }
@@ -191,8 +194,12 @@ struct CompactionRound: ~Copyable {
     if self.reader == nil, try !self.open(before: group.upperBound) { return false }
     guard let batch = try self.read() else { return true }
     self.report.readRecordCount += Int64(batch.header.recordCount)
-    guard let left = try self.remainder(of: batch) else { return true }
+    var tombstoneCount: Int64 = 0
+    guard let left = try self.remainder(of: batch, &tombstoneCount) else { return true }
     let header = left.withUnsafeReadableBytes { BatchHeader(reading: $0)! }
+    if tombstoneCount > 0, header.baseOffset < self.candidate.inheritedEnd {
+      self.report.inheritedTombstoneByteCount += Int64(left.readableBytes) * tombstoneCount / max(Int64(header.recordCount), tombstoneCount)
+    }
     self.report.writtenRecordCount += Int64(header.recordCount)
     self.report.writtenByteCount += Int64(left.readableBytes)
     try self.writer!.append(left, header)
@@ -201,7 +208,7 @@ struct CompactionRound: ~Copyable {
   }
 
   /// What is to be written in the place of a batch; nil if nothing.
-  private mutating func remainder(of batch: RecordBatchView) throws(StorageError) -> ByteBuffer? {
+  private mutating func remainder(of batch: RecordBatchView, _ tombstoneCount: inout Int64) throws(StorageError) -> ByteBuffer? {
     let (header, now) = (batch.header, self.plan.now)
     let isControl = header.attributes.isControl
     let isDone = header.producerID.rawValue >= 0 && self.isAborted(batch)
@@ -220,11 +227,13 @@ struct CompactionRound: ~Copyable {
       remainder = try batch.remainder(using: self.workspace, deleteHorizon: isUnmapped ? nil : horizon, marksHorizon: isDone && isControl) {
         record in
         if discardsAll { return false }
+        if isControl, isDone { tombstoneCount += 1 }
         if isControl || record.offset >= self.endOffset { return true }
         guard let key = record.key else { return false }
         if let last = self.keys[KeyDigest(key)], record.offset < last { return false }
         if !record.hasValue, hasExpired { removesTombstone = true }
         if !record.hasValue, isUnmapped { keepsUnmapped = true }
+        if !record.hasValue, !hasExpired { tombstoneCount += 1 }
         return record.hasValue || !hasExpired
       }
     } catch { throw self.corrupt(error) }

@@ -37,19 +37,23 @@ extension PartitionLog {
     return candidate.isDue(config) && candidate.endOffset > self.recoveryPoint
   }
 
-  /// Whether a leader has to compact before it applies `retention.bytes`. That compaction is then overdue.
-  public mutating func compactionPrecedesSizeLimit(
-    highWatermark: Offset, epochStartOffset: Offset, now: Timestamp
-  ) throws(StorageError) -> Bool {
-    guard let limit = self.config.retentionBytes, limit >= 0, self.byteCount > limit else { return false }
-    if self.replacement.isUnderWay { return true }
-    self.compactionDueBefore = epochStartOffset
-    // The former leader may have closed and compacted the segment that is active here.
-    if self.activeSegmentBaseOffset < epochStartOffset, self.activeSegmentByteCount > 0 { try self.rollActive(now: now) }
-    let isDirty: Bool = self.store.checkpoints.compactedEnd(of: self.topicPartition) < epochStartOffset
-    if isDirty, highWatermark < self.activeSegmentBaseOffset { return true }
-    let candidate: CompactionCandidate? = try self.compactionCandidate(below: highWatermark, highWatermark: highWatermark, now: now)
-    return candidate?.precedesSizeLimit(epochStartOffset: epochStartOffset) == true
+  /// A leader's `retention.bytes` for a compacted log; nil if there is none, or it waits for a compaction. That is then overdue.
+  public mutating func compactedSizeLimit(highWatermark: Offset, epochStartOffset: Offset, now: Timestamp) throws(StorageError) -> Int64? {
+    guard let limit = self.config.retentionBytes, limit >= 0, self.byteCount > limit else { return self.config.retentionBytes }
+    self.inherited.note(epochStartOffset: epochStartOffset, logStartOffset: self.logStartOffset)
+    var laggedByteCount: Int64 = 0
+    if self.inherited.awaitsRound, !self.replacement.isUnderWay {
+      let compactedEnd: Offset = self.store.checkpoints.compactedEnd(of: self.topicPartition)
+      let base: Offset = self.activeSegmentBaseOffset
+      // A round needs a closed segment that is dirty, and the former leader may have compacted the one that is active here.
+      if base < epochStartOffset || compactedEnd >= base, self.activeSegmentByteCount > 0 { try self.rollActive(now: now) }
+      if self.config.compaction?.minLag ?? .zero > .zero,
+        try self.compactionCandidate(below: highWatermark, highWatermark: highWatermark, now: now) == nil
+      {
+        laggedByteCount = self.segments.all.reduce(0) { $0 + ($1.baseOffset >= max(compactedEnd, epochStartOffset) ? $1.byteCount : 0) }
+      }
+    }
+    return self.inherited.sizeLimit(configured: limit, laggedByteCount: laggedByteCount)
   }
 
   private mutating func compactionCandidate(
@@ -65,7 +69,8 @@ extension PartitionLog {
     let oldest = try self.oldestTimestamp(from: compactedEnd)
     var candidate: CompactionCandidate? = CompactionRule.candidate(
       segments: summaries, compactedEnd: compactedEnd, limit: limit, oldestDirtyTimestamp: oldest, config: config, now: now)
-    if candidate?.precedesSizeLimit(epochStartOffset: self.compactionDueBefore) == true { candidate?.isOverdue = true }
+    candidate?.inheritedEnd = self.inherited.end
+    if self.inherited.awaitsRound { candidate?.isOverdue = true }
     return candidate
   }
 
@@ -133,6 +138,8 @@ extension PartitionLog {
   /// Notes that a compaction is done, for the next to begin where it ended.
   public mutating func endCompaction(_ report: CompactionReport) {
     guard self.state == .online, report.endOffset <= self.logEndOffset else { return }
+    self.inherited.noteRound(
+      upTo: report.endOffset, countedEnd: report.inheritedEnd, tombstoneByteCount: report.inheritedTombstoneByteCount)
     let known: Offset = self.recompactionStart == nil ? .zero : self.store.checkpoints.compactedEnd(of: self.topicPartition)
     self.recompactionStart = report.foundUncompacted ? .zero : report.endOffset < known ? report.endOffset : nil
     self.store.checkpoints.setCompactedEnd(max(known, report.endOffset), of: self.topicPartition)

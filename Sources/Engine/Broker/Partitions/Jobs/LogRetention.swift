@@ -96,14 +96,15 @@ struct LogRetention: Sendable {
     return state.tiering.remote?.uploadedEnd(of: state.log.lineage, configOffset: configOffset) ?? .zero
   }
 
-  /// Whether the size limit waits. It does not if the cleaner is off, or on a disk that needs the room.
-  private func awaitsCompaction(_ state: inout Partition.State, now: Timestamp) -> Bool {
-    let surroundings: PartitionSurroundings = self.partition.surroundings
-    guard state.log.config.compaction != nil, !surroundings.directory.reserve.isShort else { return false }
+  /// Nil while the limit waits for a compaction. It does not if the cleaner is off, or on a disk that needs the room.
+  private func sizeLimit(_ state: inout Partition.State, now: Timestamp) -> Int64? {
+    let (surroundings, configured): (PartitionSurroundings, Int64?) = (self.partition.surroundings, state.log.config.retentionBytes)
+    guard state.log.config.compaction != nil, !surroundings.directory.reserve.isShort else { return configured }
     let (compacts, hasFailed): (Bool, Bool) = surroundings.scrubber.rewriter.status(of: self.partition.key)
-    guard compacts else { return false }
+    guard compacts else { return configured }
     let (end, start): (Offset, Offset) = (state.highWatermark, state.replica.leader.epochStartOffset)
-    return hasFailed || (try? state.log.compactionPrecedesSizeLimit(highWatermark: end, epochStartOffset: start, now: now)) != false
+    // A log that cannot be read or rolled cannot be compacted either, and retention by age goes on.
+    return hasFailed ? nil : try? state.log.compactedSizeLimit(highWatermark: end, epochStartOffset: start, now: now)
   }
 
   private func takeSegments(now: Timestamp, isPrepared: Bool = false, isDiskFull: Bool = false) throws(StorageError) -> SegmentRemoval? {
@@ -121,8 +122,8 @@ struct LogRetention: Sendable {
       uploadedEnd = self.uploadedEnd(state)
       var (limit, expiry): (Offset, PendingExpiry) = (state.highWatermark, exchange(&state.expiry, with: PendingExpiry()))
       if expiryTime != nil, !state.log.isTiered {
-        let limitsSize: Bool = !self.awaitsCompaction(&state, now: now)
-        let end: Offset = try state.log.expiredEnd(highWatermark: limit, now: now, limitsSize: limitsSize)
+        let sizeLimit: Int64? = self.sizeLimit(&state, now: now)
+        let end: Offset = try state.log.expiredEnd(highWatermark: limit, now: now, sizeLimit: sizeLimit)
         let time: Instant = self.partition.environment.now()
         limit = min(limit, expiry.confirm(upTo: end, logStart: state.log.logStartOffset, confirmedAt: confirmedAt, now: time))
         state.expiry = expiry

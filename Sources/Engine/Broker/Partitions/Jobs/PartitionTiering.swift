@@ -51,7 +51,7 @@ struct PartitionTiering: Sendable {
       do throws(StorageError) { stableEnd = try state.lastStableOffset() } catch { failure = error }
       let expiryTime: Timestamp? = self.partition.surroundings.lease.deletionTime(environment)?.earliest
       let highWatermark: Offset = state.highWatermark
-      var config: LogConfig = state.log.retentionConfig(highWatermark: highWatermark)
+      var config: LogConfig = state.log.retentionConfig(highWatermark: highWatermark, sizeLimit: state.log.config.retentionBytes)
       if expiryTime == nil { (config.retentionAge, config.retentionBytes) = (nil, nil) }
       var log: LocalLog = LocalLog(
         role: role, lineage: state.log.lineage, highWatermark: state.highWatermark, lastStableOffset: stableEnd,

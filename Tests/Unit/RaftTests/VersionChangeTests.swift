@@ -129,6 +129,9 @@ struct VersionChangeTests {
     replica.reply(from: 1, .fetch, status, body)
     replica.sync()
     #expect(replica.machine.log.version == .dynamicVoters && replica.machine.log.voters == Replica.voters([1, 2, 3]))
+    // Until that is committed, a start has to check the configured voters.
+    #expect(replica.machine.log.staticVoters(below: LogIndex(1)) == [1, 2, 3].map { NodeID($0) })
+    #expect(replica.machine.log.staticVoters(below: LogIndex(3)) == nil)
     // Another leader has none of it.
     replica.ask(.beginQuorum(Replica.begin(2, 2)))
     let (other, cut) = Replica.fetched(2, 2, .diverging(LogEnd(term: Term(1), index: LogIndex(1))))

@@ -57,8 +57,8 @@ def test_a_share_group_does_not_skip_a_damaged_batch(brokers, field):
     assert sorted(work(cluster, len(NEW + fillers))) == sorted(NEW + fillers)
 
 
-@pytest.mark.parametrize(("position", "batch_size"), [(25, 10), (6, 600)], ids=["last offset delta", "base offset"])
-def test_a_share_group_takes_no_damaged_offset_for_a_gap(brokers, position, batch_size):
+@pytest.mark.parametrize(("position", "bit", "batch_size"), [(25, 4, 10), (26, 8, 10), (6, 4, 600)], ids=["longer", "shorter", "later"])
+def test_a_share_group_takes_no_damaged_offset_for_a_gap(brokers, position, bit, batch_size):
     cluster = brokers(3, {"share.coordinator.state.topic.num.partitions": 1})
     cluster.create_topic([1, 2, 3], {"cleanup.policy": "compact", "segment.bytes": 300_000, "min.cleanable.dirty.ratio": 0}, records=[])
     records = [f"key-{number}:{'x' * 100}" for number in range(3_600)]
@@ -72,7 +72,7 @@ def test_a_share_group_takes_no_damaged_offset_for_a_gap(brokers, position, batc
         file.seek(position)
         byte = file.read(1)[0]
         file.seek(position)
-        file.write(bytes([byte ^ 4]))
+        file.write(bytes([byte ^ bit]))
     assert set(work(cluster, len(records))) == set(records)
 
 

@@ -23,7 +23,7 @@ struct BatchScan {
     self.slice = slice
     let total: Int = slice.byteCount
     var (position, wanted, window, windowSize): (Int, Int64, ByteBuffer, Int) = (0, recordCount, ByteBuffer(), BatchHeader.byteCount)
-    // A gap before a batch or in it may be a damaged offset, which the next header then contradicts.
+    // No checksum covers a base offset. Only the next header can show that a gap is not one.
     var checksGap: Bool = false
     while wanted > 0 || checksGap, position < total {
       if window.readableBytes < BatchHeader.byteCount { window = try slice.part(position..<min(total, position + windowSize)).bytes() }
@@ -41,8 +41,9 @@ struct BatchScan {
       if case .file = slice {
         let expected: Offset = self.batches.last?.range.upperBound ?? offset
         var isIntact: Bool = header.baseOffset <= expected || mayHaveGap(expected)
-        checksGap = wanted > 0 && (header.baseOffset > expected || header.lastOffsetDelta != header.recordCount &- 1)
-        if isIntact, !isDeliverable || max(offset, header.baseOffset) < deliveredEnd {
+        checksGap = wanted > 0 && header.baseOffset > expected
+        let lacksRecords: Bool = header.nextOffset - header.baseOffset != Int64(header.recordCount)
+        if isIntact, !isDeliverable || lacksRecords || max(offset, header.baseOffset) < deliveredEnd {
           let isRead: Bool = window.readableBytes >= header.totalByteCount
           let bytes: ByteBuffer = isRead ? window : try slice.part(position..<position + header.totalByteCount).bytes()
           isIntact = (try? RecordBatchView(frontOf: bytes).checkChecksum()) != nil

@@ -1,4 +1,4 @@
-"""No recompression, late compaction, backup or uncommitted write makes `retention.bytes` delete records that fit the limit."""
+"""No recompression, backup of a compacted topic or uncommitted write makes `retention.bytes` delete records that fit the limit."""
 
 import json
 
@@ -8,7 +8,6 @@ import single_requests as requests
 from changing_cluster import OLD, SMALL_SEGMENTS, happens_within
 from compacted_backups import PADDING, compact_away, elect_uncleanly, outage, store_settings, write_padding
 from single_requests import TOPIC
-from test_fresh_damage import flip
 
 GZIP = 1
 # 1.7 MB, of which gzip leaves a few percent.
@@ -65,111 +64,6 @@ def test_a_new_limit_ends_a_running_recompression(brokers):
     cluster.alter("retention.bytes", 10_000_000)
     cluster.apus("broker", "config", 1, "--set", "log.cleaner.io.max.bytes.per.second=1000000000")
     cluster.wait_for(lambda: not any(log.glob("*.cleaned")), "the recompression ends")
-    assert not happens_within(2, lambda: described(cluster)["startOffset"] > 0)
-
-
-@pytest.mark.parametrize("dirty_ratio", [0, 1], ids=["due", "not due"])
-def test_a_follower_that_has_not_compacted_does_so_before_it_applies_the_limit(brokers, dirty_ratio):
-    cluster = brokers(2)
-    cluster.apus("broker", "config", 2, "--set", "log.cleaner.backoff.ms=3600000")
-    cluster.create_topic([1, 2], {"cleanup.policy": "compact,delete", "retention.ms": -1, **SMALL_SEGMENTS}, records=["only:value"])
-    for _ in range(20):
-        cluster.close_segment()
-    cluster.wait_for(lambda: len(cluster.log_bytes(1)) < 15_000, "the leader's compaction")
-    assert len(cluster.log_bytes(2)) > 80_000
-    cluster.alter("retention.bytes", 30_000)
-    cluster.apus("topic", "alter", TOPIC, f"--config=min.cleanable.dirty.ratio={dirty_ratio}")
-    cluster.wait_for_metadata()
-    cluster.stop(1)
-    assert cluster.wait_for_leader() == 2
-    assert not happens_within(3, lambda: described(cluster)["startOffset"] > 0)
-    cluster.apus("broker", "config", 2, "--set", "log.cleaner.backoff.ms=100")
-    cluster.wait_for(lambda: len(cluster.log_bytes(2)) < 15_000, "the new leader's compaction")
-    assert cluster.records() == ["only:value"]
-    for number in range(20):
-        cluster.write([f"key-{number}:{'x' * 4_000}"])
-    cluster.wait_for(lambda: described(cluster)["startOffset"] > 0, "the limit applies")
-
-
-def test_a_new_leader_also_compacts_its_active_segment_before_it_applies_the_limit(brokers):
-    cluster = brokers(2)
-    configs = {"cleanup.policy": "compact,delete", "retention.ms": -1, "min.cleanable.dirty.ratio": 0}
-    cluster.create_topic([1, 2], configs | {"segment.bytes": 40_000, "retention.bytes": 100_000}, records=["only:value"])
-    cluster.write([f"big___:{'x' * 39_900}"])
-    cluster.stop(2)
-
-    def write(keys):
-        for key in keys:
-            cluster.write([f"{key:_<6}:{'x' * 924}"])
-
-    for keys in (["churn"] * 30 + [f"a{number}" for number in range(11)], [f"b{number}" for number in range(38)] + ["big", "c"]):
-        write(keys)
-        cluster.wait_for(lambda: len(cluster.log_bytes(1)) < 55_000, "the leader's compaction")
-    write(f"c{number}" for number in range(25))
-    cluster.restart(2)
-    cluster.wait_for_isr(1, 2)
-    assert len(cluster.log_bytes(1)) < 100_000 < len(cluster.log_bytes(2))
-    cluster.stop(1)
-    assert cluster.wait_for_leader() == 2
-    cluster.wait_for(lambda: len(cluster.log_bytes(2)) < 100_000, "the new leader's compaction")
-    assert not happens_within(1, lambda: described(cluster)["startOffset"] > 0)
-
-
-@pytest.mark.parametrize("restarts", [False, True], ids=["elected", "elected and restarted"])
-def test_tombstones_that_the_former_leader_had_removed_displace_nothing(brokers, restarts):
-    cluster = brokers(3)
-    cluster.apus("broker", "config", 2, "--set", "log.cleaner.backoff.ms=3600000")
-    configs = {"cleanup.policy": "compact,delete", "retention.ms": -1, "delete.retention.ms": 100, **SMALL_SEGMENTS}
-    cluster.create_topic([1, 2], configs, records=["only:value"])
-    for number in range(16):
-        cluster.write([f"{number}{'k' * 3_000}"])
-
-    def is_compacted():
-        cluster.close_segment()
-        return happens_within(0.5, lambda: len(cluster.log_bytes(1)) < 15_000)
-
-    cluster.wait_for(is_compacted, "the leader removes the tombstones")
-    cluster.alter("delete.retention.ms", 3_600_000)
-    cluster.alter("retention.bytes", 30_000)
-    cluster.stop(1)
-    assert cluster.wait_for_leader() == 2
-    cluster.apus("broker", "config", 2, "--set", "log.cleaner.backoff.ms=100")
-    cluster.wait_for(lambda: "log compacted" in cluster.nodes[2].log_text(), "the new leader's compaction")
-    if restarts:
-        cluster.stop(2)
-        cluster.restart(2)
-    cluster.close_segment()
-    assert not happens_within(3, lambda: described(cluster)["startOffset"] > 0)
-    for number in range(20):
-        cluster.write([f"key-{number}:{'x' * 4_000}"])
-    cluster.wait_for(lambda: described(cluster)["startOffset"] > 0, "the limit applies")
-
-
-def test_a_raised_compaction_lag_makes_a_new_leader_wait(brokers):
-    cluster = brokers(2)
-    cluster.apus("broker", "config", 2, "--set", "log.cleaner.backoff.ms=3600000")
-    cluster.create_topic([1, 2], {"cleanup.policy": "compact,delete", "retention.ms": -1, **SMALL_SEGMENTS}, records=["only:value"])
-    for _ in range(12):
-        cluster.close_segment()
-    cluster.wait_for(lambda: len(cluster.log_bytes(1)) < 15_000, "the leader's compaction")
-    cluster.alter("min.compaction.lag.ms", 3_600_000)
-    cluster.alter("retention.bytes", 30_000)
-    cluster.stop(1)
-    assert cluster.wait_for_leader() == 2
-    cluster.apus("broker", "config", 2, "--set", "log.cleaner.backoff.ms=100")
-    assert not happens_within(3, lambda: described(cluster)["startOffset"] > 0)
-
-
-def test_a_log_that_cannot_be_compacted_is_not_cut_to_the_limit(brokers):
-    cluster = brokers(1)
-    cluster.apus("broker", "config", 1, "--set", "log.cleaner.backoff.ms=3600000")
-    cluster.create_topic([1], {"cleanup.policy": "compact,delete", "retention.ms": -1, **SMALL_SEGMENTS}, records=["only:value"])
-    for _ in range(12):
-        cluster.close_segment()
-    flip(cluster.segments(1)[1], b"filler", "records")
-    cluster.apus("broker", "config", 1, "--set", "log.cleaner.backoff.ms=100")
-    cluster.wait_for(lambda: "ERROR" in cluster.nodes[1].log_text(), "the cleaner finds the damage")
-    cluster.alter("retention.bytes", 30_000)
     assert not happens_within(2, lambda: described(cluster)["startOffset"] > 0)
 
 

@@ -28,7 +28,8 @@ public struct InheritedRecords: Hashable, Sendable {
 
   /// The size above which the oldest segments go; nil while the limit waits.
   ///
-  /// - Parameter laggedByteCount: of this epoch, and kept by `min.compaction.lag.ms`. If that alone is too much, no round would help.
+  /// - Parameter laggedByteCount: committed in this epoch, and kept from the cleaner by `min.compaction.lag.ms` or an open transaction. If
+  ///   that alone is too much, no round would help.
   public func sizeLimit(configured limit: Int64, laggedByteCount: Int64) -> Int64? {
     guard let count = self.tombstoneByteCount else { return laggedByteCount > limit ? limit : nil }
     return limit + min(count, Int64.max - limit)

@@ -19,7 +19,7 @@ public struct CompactionReport: Hashable, Sendable {
   /// Records before the first dirty offset have never been compacted. They are probably from an old copy of the partition's directory.
   var foundUncompacted: Bool = false
   var inheritedEnd: Offset = .zero
-  /// Of the tombstones and markers below `inheritedEnd` that are left to expire, each with an even share of its batch.
+  /// Of the batches below `inheritedEnd` that another replica may have removed already: with tombstones, markers or no record.
   var inheritedTombstoneByteCount: Int64 = 0
 }
 
@@ -194,11 +194,11 @@ struct CompactionRound: ~Copyable {
     if self.reader == nil, try !self.open(before: group.upperBound) { return false }
     guard let batch = try self.read() else { return true }
     self.report.readRecordCount += Int64(batch.header.recordCount)
-    var tombstoneCount: Int64 = 0
-    guard let left = try self.remainder(of: batch, &tombstoneCount) else { return true }
+    var keepsTombstone: Bool = false
+    guard let left = try self.remainder(of: batch, &keepsTombstone) else { return true }
     let header = left.withUnsafeReadableBytes { BatchHeader(reading: $0)! }
-    if tombstoneCount > 0, header.baseOffset < self.candidate.inheritedEnd {
-      self.report.inheritedTombstoneByteCount += Int64(left.readableBytes) * tombstoneCount / max(Int64(header.recordCount), tombstoneCount)
+    if header.baseOffset < self.candidate.inheritedEnd, keepsTombstone || header.attributes.isControl || header.recordCount == 0 {
+      self.report.inheritedTombstoneByteCount += Int64(left.readableBytes)
     }
     self.report.writtenRecordCount += Int64(header.recordCount)
     self.report.writtenByteCount += Int64(left.readableBytes)
@@ -208,7 +208,7 @@ struct CompactionRound: ~Copyable {
   }
 
   /// What is to be written in the place of a batch; nil if nothing.
-  private mutating func remainder(of batch: RecordBatchView, _ tombstoneCount: inout Int64) throws(StorageError) -> ByteBuffer? {
+  private mutating func remainder(of batch: RecordBatchView, _ keepsTombstone: inout Bool) throws(StorageError) -> ByteBuffer? {
     let (header, now) = (batch.header, self.plan.now)
     let isControl = header.attributes.isControl
     let isDone = header.producerID.rawValue >= 0 && self.isAborted(batch)
@@ -227,13 +227,12 @@ struct CompactionRound: ~Copyable {
       remainder = try batch.remainder(using: self.workspace, deleteHorizon: isUnmapped ? nil : horizon, marksHorizon: isDone && isControl) {
         record in
         if discardsAll { return false }
-        if isControl, isDone { tombstoneCount += 1 }
         if isControl || record.offset >= self.endOffset { return true }
         guard let key = record.key else { return false }
         if let last = self.keys[KeyDigest(key)], record.offset < last { return false }
         if !record.hasValue, hasExpired { removesTombstone = true }
         if !record.hasValue, isUnmapped { keepsUnmapped = true }
-        if !record.hasValue, !hasExpired { tombstoneCount += 1 }
+        if !record.hasValue, !hasExpired { keepsTombstone = true }
         return record.hasValue || !hasExpired
       }
     } catch { throw self.corrupt(error) }

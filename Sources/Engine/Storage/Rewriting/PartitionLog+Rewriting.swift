@@ -47,10 +47,10 @@ extension PartitionLog {
       let base: Offset = self.activeSegmentBaseOffset
       // A round needs a closed segment that is dirty, and the former leader may have compacted the one that is active here.
       if base < epochStartOffset || compactedEnd >= base, self.activeSegmentByteCount > 0 { try self.rollActive(now: now) }
-      if self.config.compaction?.minLag ?? .zero > .zero,
-        try self.compactionCandidate(below: highWatermark, highWatermark: highWatermark, now: now) == nil
-      {
-        laggedByteCount = self.segments.all.reduce(0) { $0 + ($1.baseOffset >= max(compactedEnd, epochStartOffset) ? $1.byteCount : 0) }
+      if try self.compactionCandidate(below: highWatermark, highWatermark: highWatermark, now: now) == nil {
+        for (segment, next) in zip(self.segments.all, self.segments.all.dropFirst()) where next.baseOffset <= highWatermark {
+          if segment.baseOffset >= max(compactedEnd, epochStartOffset) { laggedByteCount += segment.byteCount }
+        }
       }
     }
     return self.inherited.sizeLimit(configured: limit, laggedByteCount: laggedByteCount)

@@ -87,7 +87,8 @@ def test_tombstones_that_the_former_leader_had_removed_displace_nothing(brokers,
 
     cluster.wait_for(is_compacted, "the leader removes the tombstones")
     cluster.alter("delete.retention.ms", 3_600_000)
-    cluster.alter("retention.bytes", 30_000)
+    cluster.alter("retention.bytes", 40_000)
+    cluster.alter("min.cleanable.dirty.ratio", 0.5)
     cluster.stop(1)
     assert cluster.wait_for_leader() == 2
     cluster.apus("broker", "config", 2, "--set", "log.cleaner.backoff.ms=100")
@@ -95,9 +96,14 @@ def test_tombstones_that_the_former_leader_had_removed_displace_nothing(brokers,
     if restarts:
         cluster.stop(2)
         cluster.restart(2)
-    cluster.close_segment()
-    assert not happens_within(3, lambda: described(cluster)["startOffset"] > 0)
-    for number in range(20):
+    # Replaced values that exceed the limit. The former leader would have compacted after every few.
+    for _ in range(4):
+        rounds = cluster.nodes[2].log_text().count("log compacted")
+        for _ in range(4):
+            cluster.close_segment()
+        cluster.wait_for(lambda rounds=rounds: cluster.nodes[2].log_text().count("log compacted") > rounds, "another round")
+    assert not happens_within(1, lambda: described(cluster)["startOffset"] > 0)
+    for number in range(30):
         cluster.write([f"key-{number}:{'x' * 4_000}"])
     cluster.wait_for(lambda: described(cluster)["startOffset"] > 0, "the limit applies")
 

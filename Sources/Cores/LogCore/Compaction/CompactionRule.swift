@@ -56,7 +56,7 @@ public enum CompactionRule {
   /// - Returns: nil if there is nothing to do.
   public static func candidate(
     segments: [SegmentSummary], compactedEnd: Offset, limit: Offset, oldestDirtyTimestamp: Timestamp, config: CompactionConfig,
-    now: Timestamp
+    inherited: InheritedRecords = InheritedRecords(), now: Timestamp
   ) -> CompactionCandidate? {
     guard let active = segments.last, let first = segments.first else { return nil }
     // What was noted may be of a log before this one.
@@ -73,9 +73,11 @@ public enum CompactionRule {
     guard dirty > 0 else { return nil }
     let maxLag = config.maxLag.wholeMilliseconds
     let isOverdue = oldestDirtyTimestamp.rawValue >= 0 && now.rawValue - oldestDirtyTimestamp.rawValue > maxLag
+    // The former leader would be due without them.
+    clean = max(0, clean - (inherited.tombstoneByteCount ?? 0))
     return CompactionCandidate(
       firstDirtyOffset: start, endOffset: end, dirtyRatio: Double(dirty) / Double(clean + dirty), dirtyByteCount: dirty,
-      isOverdue: isOverdue)
+      isOverdue: isOverdue || inherited.awaitsRound, inheritedEnd: inherited.end)
   }
 
   /// Which runs of segments become one each: neighbours that are together no larger than one may be, and whose offsets an index can tell

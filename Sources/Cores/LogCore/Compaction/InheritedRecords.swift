@@ -8,7 +8,7 @@ public struct InheritedRecords: Hashable, Sendable {
   /// Where the leader's epoch begins.
   public private(set) var end: Offset = .zero
   /// Nil until a round has covered them.
-  private var tombstoneByteCount: Int64? = 0
+  private(set) var tombstoneByteCount: Int64? = 0
 
   public init() {}
 

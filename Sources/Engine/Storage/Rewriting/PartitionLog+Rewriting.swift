@@ -67,11 +67,9 @@ extension PartitionLog {
     if limit <= max(compactedEnd, self.segments.baseOffset) { return nil }
     let summaries = try self.segments.summaries(withTimestamps: config.minLag > .zero)
     let oldest = try self.oldestTimestamp(from: compactedEnd)
-    var candidate: CompactionCandidate? = CompactionRule.candidate(
-      segments: summaries, compactedEnd: compactedEnd, limit: limit, oldestDirtyTimestamp: oldest, config: config, now: now)
-    candidate?.inheritedEnd = self.inherited.end
-    if self.inherited.awaitsRound { candidate?.isOverdue = true }
-    return candidate
+    return CompactionRule.candidate(
+      segments: summaries, compactedEnd: compactedEnd, limit: limit, oldestDirtyTimestamp: oldest, config: config,
+      inherited: self.inherited, now: now)
   }
 
   /// The time of the first batch of the first segment with records at or after `offset`; the file time if it has none.

@@ -69,6 +69,8 @@ struct VoteTests {
     vote.staticVoters = (1...voterCount).map { NodeID($0) }
     _ = replica.ask(.vote(vote))
     #expect(replica.ask(.vote(Replica.vote(3, 3, log: (3, 6), isPreVote: true)))?.body == .vote(isGranted: voterCount == 3))
+    vote.logEnd.index = LogIndex(7)
+    #expect(replica.ask(.vote(vote))?.body == .vote(isGranted: voterCount == 3))
   }
 
   @Test("A voter of a static quorum with a new disk votes only for a log as long as all others', and in no term that they have known")

@@ -87,6 +87,8 @@ extension RaftMachine {
       // On a slow disk, the candidate hears only the response to a repeated request.
       if self.isNewcomer, self.hardState.votedFor != nil, vote.logEnd >= self.log.end { return nil }
     }
+    // Its own list may lack the voter that has the entries which it has lost.
+    if self.isNewcomer, self.log.hasOtherStaticVoters(than: vote.staticVoters) { return .isNewcomer(unheard: [vote.candidate.node]) }
     if vote.logEnd < self.log.end && !self.isMutated(.ignoresLogEnd) { return .logIsBehind(own: self.log.end) }
     // A candidate with a longer log may be the only one that can win.
     if vote.isPreVote, vote.logEnd == self.log.end, self.isUnfitToLead(vote.candidate.node) { return .candidateIsUnreachable }

@@ -1,5 +1,6 @@
 """An AlterPartition request that is late or lost neither adds a replica that lacks committed records to the ISR, nor blocks the ISR."""
 
+import shutil
 import threading
 
 import pytest
@@ -68,3 +69,19 @@ def test_a_proposal_is_lost_while_a_member_of_the_isr_is_fenced(brokers, request
     cluster.wait_for_isr(2, 3)
     cluster.write(NEW)
     cluster.expect_records(OLD + NEW)
+
+
+def test_a_move_does_not_complete_onto_a_log_that_vanished_after_the_proposal(brokers, request):
+    cluster = brokers(3)
+    cluster.create_topic([1], {"segment.bytes": 4_096})
+    held = HeldProposals(cluster.relay)
+    request.addfinalizer(held.first.set)
+    held.later.set()
+    cluster.reassign(2)
+    cluster.wait_for(lambda: held.count, "the proposal")
+    shutil.rmtree(cluster.nodes[2].data / f"{requests.TOPIC}-0")
+    assert requests.produce(cluster.nodes[1], ["filler:" + "x" * 4_000], acks=1) is None
+    cluster.wait_for(lambda: 2 in cluster.partition().offline_replicas, "the controller knows")
+    held.first.set()
+    assert not happens_within(2, lambda: cluster.leader_id() != 1)
+    cluster.expect_records(OLD)

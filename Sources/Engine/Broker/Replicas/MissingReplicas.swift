@@ -136,12 +136,16 @@ final class MissingReplicas: Sendable {
   ///
   /// - Parameter error: nil if its files were removed.
   /// - Parameter isNew: it never had a log. Reported as lost, it would pass for a former holder of records after the next start.
+  /// - Parameter hasServed: it has fetched in this process, so it may be in the ISR already, or about to join it.
   func reportUnusable(
-    _ key: TopicIDPartition, _ partition: PartitionImage, _ error: StorageError?, isNew: Bool = false, in image: MetadataImage
+    _ key: TopicIDPartition, _ partition: PartitionImage, _ error: StorageError?, isNew: Bool = false, hasServed: Bool = false,
+    in image: MetadataImage
   ) {
     let (holders, own): ([NodeID], NodeID) = (partition.inSyncReplicas + partition.eligibleLeaderReplicas, self.node.config.nodeID)
     // The controller learns of a failed directory by itself, and a shortage passes.
-    guard holders.contains(own), let home = self.directories[partition.directory(of: own)], !home.health.hasFailed else { return }
+    guard holders.contains(own) || hasServed, let home = self.directories[partition.directory(of: own)], !home.health.hasFailed else {
+      return
+    }
     if case .disk(let cause)? = error, cause.isTransient || cause.kind == .noSpace { return }
     let needsSuccessor: Bool = isNew || error?.canPass == true
     guard holders.contains(where: { $0 != own && (!needsSuccessor || image.isActive($0)) }) else { return }

@@ -311,7 +311,9 @@ final class ReplicaManager: Sendable {
         else { return }
         PartitionFlusher(partition).noteHighWatermark()
         self.offlineRetries.ended(key, partition.ending)
-        if !canPass, let image = catalog.image.partition(key) { self.missing.reportUnusable(key, image, nil, in: catalog.image) }
+        if !canPass, let image = catalog.image.partition(key) {
+          self.missing.reportUnusable(key, image, nil, hasServed: true, in: catalog.image)
+        }
         let away = hosted.replacing(key.partition, with: .offline(canPass: canPass, past: .served))
         self.publish(catalog.updated(image: catalog.image, removing: [], adding: [away]))
       }
@@ -392,7 +394,8 @@ final class ReplicaManager: Sendable {
       slot = .hosted(partition)
       opened = [partition]
     case .failure(let error):
-      self.missing.reportUnusable(TopicIDPartition(hosted.id, id), image, error, in: catalog.image)
+      let hasServed: Bool = hosted.past(of: id) == .served && !error.canPass
+      self.missing.reportUnusable(TopicIDPartition(hosted.id, id), image, error, hasServed: hasServed, in: catalog.image)
       if error.canPass { return }
       self.node.events.record(.partitionOffline(name, cause: error))
       slot = .offline(canPass: false)

@@ -139,6 +139,13 @@ extension RaftMachine {
     }
   }
 
+  /// By the leader's last response. Kafka and earlier releases say it only in their first entry, which a snapshot may have replaced.
+  var leaderHasOtherVoters: Bool {
+    guard self.isStatic, self.isVoter else { return false }
+    let voters: [NodeID] = self.following.leaderVoters
+    return voters.isEmpty ? self.log.leaderHasOtherVoters : self.log.hasOtherStaticVoters(than: voters)
+  }
+
   /// Whether a newcomer has all that it can ever have been counted on for, so that it votes like any other from now on: what the leader had
   /// committed when it had heard of the empty disk. A leader that has not committed anything itself does not know all of that yet.
   mutating func arriveIfComplete() {
@@ -147,9 +154,7 @@ extension RaftMachine {
     self.config.hasOutdatedVoters = false
     guard self.termSurvey == nil || !self.isVoter else { return }
     // That leader commits without a majority of the voters that this node would form one with.
-    if self.isStatic, self.log.leaderHasOtherVoters { return }
-    // A snapshot may have replaced the entry that shows it.
-    if self.isVoter, self.log.hasOtherStaticVoters(than: self.following.leaderVoters) { return }
+    if self.leaderHasOtherVoters { return }
     (self.isNewcomer, self.termSurvey) = (false, nil)
     self.heardVoters = [:]
     self.change(self.hardState)

@@ -50,8 +50,10 @@ extension RaftMachine {
 
   var leaderDestination: Destination { Destination(node: self.following.leader, address: self.following.address) }
 
-  /// A leader counts only the fetches that name a replica.
-  private var fetchingReplica: ReplicaKey { self.termSurvey == nil ? self.config.local : ReplicaKey(.none) }
+  /// A leader counts only the fetches that name a replica. If it has other voters, a newcomer may not have asked those that replaced it.
+  private var fetchingReplica: ReplicaKey {
+    self.termSurvey != nil || self.isNewcomer && self.leaderHasOtherVoters ? ReplicaKey(.none) : self.config.local
+  }
 
   func fetchRequest(by replica: ReplicaKey, waitMax: Duration) -> FetchRequest {
     var fetch = FetchRequest(

@@ -85,3 +85,20 @@ def test_a_move_does_not_complete_onto_a_log_that_vanished_after_the_proposal(br
     held.first.set()
     assert not happens_within(2, lambda: cluster.leader_id() != 1)
     cluster.expect_records(OLD)
+
+
+def test_a_leader_whose_log_vanished_hands_over_once_the_isr_has_grown(brokers, request):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2], {"segment.bytes": 4_096})
+    cluster.stop(2)
+    held = HeldProposals(cluster.relay)
+    request.addfinalizer(held.first.set)
+    held.later.set()
+    cluster.restart(2)
+    cluster.wait_for(lambda: held.count, "the proposal")
+    shutil.rmtree(cluster.nodes[1].data / f"{requests.TOPIC}-0")
+    assert requests.produce(cluster.nodes[1], ["filler:" + "x" * 4_000], acks=1) == "KAFKA_STORAGE_ERROR"
+    cluster.wait_for_heartbeats(1)
+    held.first.set()
+    cluster.wait_for(lambda: cluster.leader_id() == 2, "broker 2 leads")
+    cluster.expect_records(OLD)

@@ -142,10 +142,14 @@ final class MissingReplicas: Sendable {
     in image: MetadataImage
   ) {
     let (holders, own): ([NodeID], NodeID) = (partition.inSyncReplicas + partition.eligibleLeaderReplicas, self.node.config.nodeID)
-    // The controller learns of a failed directory by itself, and a shortage passes.
-    guard holders.contains(own) || hasServed, let home = self.directories[partition.directory(of: own)], !home.health.hasFailed else {
-      return
+    let assigned: KafkaUUID = partition.directory(of: own)
+    var home: ServedDirectory? = self.directories[assigned]
+    // The controller may know its directory already.
+    if hasServed, assigned.isReservedDirectory, assigned != .lostDirectory, let topic = image.topic(key.topicID) {
+      home = self.directories.home(of: TopicPartition(topic.name, key.partition))
     }
+    // The controller learns of a failed directory by itself, and a shortage passes.
+    guard holders.contains(own) || hasServed, let home, !home.health.hasFailed else { return }
     if case .disk(let cause)? = error, cause.isTransient || cause.kind == .noSpace { return }
     let needsSuccessor: Bool = isNew || error?.canPass == true
     guard holders.contains(where: { $0 != own && (!needsSuccessor || image.isActive($0)) }) else { return }

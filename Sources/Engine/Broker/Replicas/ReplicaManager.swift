@@ -152,6 +152,10 @@ final class ReplicaManager: Sendable {
       // Reassigned to others, who have all of it: nobody needs what is here. The partition goes on, and so do its clients.
       self.remove(.hosted(hosted), name, topicID, config, telling: .notLeaderOrFollower)
       return .elsewhere
+    case .offline(canPass: false, past: .served) where isHere:
+      // Another replica may hold the records by now, and can take over.
+      self.missing.reportUnusable(TopicIDPartition(topicID, name.partition), partition, nil, hasServed: true, in: image)
+      return nil
     case .pending, .offline, .held:
       // It gets its role when its log is open.
       if isHere { return nil }
@@ -398,7 +402,7 @@ final class ReplicaManager: Sendable {
       self.missing.reportUnusable(TopicIDPartition(hosted.id, id), image, error, hasServed: hasServed, in: catalog.image)
       if error.canPass { return }
       self.node.events.record(.partitionOffline(name, cause: error))
-      slot = .offline(canPass: false)
+      slot = .offline(canPass: false, past: hosted.past(of: id))
     }
     self.publish(catalog.updated(image: catalog.image, removing: [], adding: [hosted.replacing(id, with: slot)]), opened: opened)
     self.partitionReplaced(hosted.name)

@@ -142,6 +142,21 @@ def test_an_open_transaction_does_not_suspend_the_limit_for_good(brokers):
     cluster.wait_for(lambda: int(cluster.segments(1)[0].stem) > 0, "the limit applies")
 
 
+def test_values_that_wait_for_a_late_cleaner_displace_nothing(brokers):
+    cluster = brokers(1)
+    cluster.apus("broker", "config", 1, "--set", "log.cleaner.backoff.ms=3600000")
+    configs = COMPACTED | {"retention.bytes": 30_000, "min.cleanable.dirty.ratio": 1}
+    cluster.create_topic([1], configs, records=["only:value"])
+    for _ in range(20):
+        cluster.close_segment()
+    assert not happens_within(2, lambda: described(cluster)["startOffset"] > 0)
+    cluster.apus("broker", "config", 1, "--set", "log.cleaner.backoff.ms=100")
+    cluster.wait_for(lambda: len(cluster.log_bytes(1)) < 15_000, "the size makes a compaction due")
+    for number in range(30):
+        cluster.write([f"key-{number}:{'x' * 4_000}"])
+    cluster.wait_for(lambda: len(cluster.log_bytes(1)) < 30_000 * 5 // 4 + 2 * 4_096, "the limit applies")
+
+
 def test_a_log_that_cannot_be_compacted_is_not_cut_to_the_limit(brokers):
     cluster = brokers(1)
     cluster.apus("broker", "config", 1, "--set", "log.cleaner.backoff.ms=3600000")

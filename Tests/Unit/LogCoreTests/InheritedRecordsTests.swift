@@ -18,6 +18,7 @@ struct InheritedRecordsTests {
     #expect(records.awaitsRound && records.sizeLimit(configured: 100, laggedByteCount: 100) == nil)
     records.noteRound(upTo: Offset(60), countedEnd: Offset(50), tombstoneByteCount: 30)
     #expect(!records.awaitsRound && records.sizeLimit(configured: 100, laggedByteCount: 0) == 130)
+    #expect(records.sizeLimit(configured: 100, laggedByteCount: 0, dirtyByteCount: 500) == 630)
     #expect(records.sizeLimit(configured: .max, laggedByteCount: 0) == .max)
     records.note(epochStartOffset: Offset(70), logStartOffset: .zero)
     #expect(records.awaitsRound)

@@ -53,10 +53,11 @@ public enum CompactionRule {
   ///   - compactedEnd: up to where the log was compacted before.
   ///   - limit: what lies at or above it could still be undone: it is not committed, or belongs to an open transaction.
   ///   - oldestDirtyTimestamp: of the first record that was not compacted yet; `.none` where that is not known.
+  ///   - sizeLimit: `retention.bytes`. It does not count the dirty bytes, so they must not grow far beyond it.
   /// - Returns: nil if there is nothing to do.
   public static func candidate(
     segments: [SegmentSummary], compactedEnd: Offset, limit: Offset, oldestDirtyTimestamp: Timestamp, config: CompactionConfig,
-    inherited: InheritedRecords = InheritedRecords(), now: Timestamp
+    inherited: InheritedRecords = InheritedRecords(), sizeLimit: Int64? = nil, now: Timestamp
   ) -> CompactionCandidate? {
     guard let active = segments.last, let first = segments.first else { return nil }
     // What was noted may be of a log before this one.
@@ -73,11 +74,13 @@ public enum CompactionRule {
     guard dirty > 0 else { return nil }
     let maxLag = config.maxLag.wholeMilliseconds
     let isOverdue = oldestDirtyTimestamp.rawValue >= 0 && now.rawValue - oldestDirtyTimestamp.rawValue > maxLag
+    let total: Int64 = segments.reduce(0) { $0 + $1.byteCount }
+    let isTooLarge: Bool = sizeLimit.map { $0 >= 0 && total > $0 && dirty > $0 / 4 } == true
     // The former leader would be due without them.
     clean = max(0, clean - (inherited.tombstoneByteCount ?? 0))
     return CompactionCandidate(
       firstDirtyOffset: start, endOffset: end, dirtyRatio: Double(dirty) / Double(clean + dirty), dirtyByteCount: dirty,
-      isOverdue: isOverdue || inherited.awaitsRound, inheritedEnd: inherited.end)
+      isOverdue: isOverdue || isTooLarge || inherited.awaitsRound, inheritedEnd: inherited.end)
   }
 
   /// Which runs of segments become one each: neighbours that are together no larger than one may be, and whose offsets an index can tell

@@ -30,8 +30,9 @@ public struct InheritedRecords: Hashable, Sendable {
   ///
   /// - Parameter laggedByteCount: committed in this epoch, and kept from the cleaner by `min.compaction.lag.ms` or an open transaction. If
   ///   that alone is too much, no round would help.
-  public func sizeLimit(configured limit: Int64, laggedByteCount: Int64) -> Int64? {
+  /// - Parameter dirtyByteCount: what the cleaner could take now. It never counts, so that a late or failed round deletes no key.
+  public func sizeLimit(configured limit: Int64, laggedByteCount: Int64, dirtyByteCount: Int64 = 0) -> Int64? {
     guard let count = self.tombstoneByteCount else { return laggedByteCount > limit ? limit : nil }
-    return limit + min(count, Int64.max - limit)
+    return limit + min(count + dirtyByteCount, Int64.max - limit)
   }
 }

@@ -41,17 +41,19 @@ extension PartitionLog {
   public mutating func compactedSizeLimit(highWatermark: Offset, epochStartOffset: Offset, now: Timestamp) throws(StorageError) -> Int64? {
     guard let limit = self.config.retentionBytes, limit >= 0, self.byteCount > limit else { return self.config.retentionBytes }
     self.inherited.note(epochStartOffset: epochStartOffset, logStartOffset: self.logStartOffset)
+    if self.replacement.isUnderWay { return nil }
+    let compactedEnd: Offset = self.store.checkpoints.compactedEnd(of: self.topicPartition)
+    let base: Offset = self.activeSegmentBaseOffset
+    // A round needs a closed segment that is dirty, and the former leader may have compacted the one that is active here.
+    if self.inherited.awaitsRound, base < epochStartOffset || compactedEnd >= base, self.activeSegmentByteCount > 0 {
+      try self.rollActive(now: now)
+    }
+    if let candidate = try self.compactionCandidate(below: highWatermark, highWatermark: highWatermark, now: now) {
+      return self.inherited.sizeLimit(configured: limit, laggedByteCount: 0, dirtyByteCount: candidate.dirtyByteCount)
+    }
     var laggedByteCount: Int64 = 0
-    if self.inherited.awaitsRound, !self.replacement.isUnderWay {
-      let compactedEnd: Offset = self.store.checkpoints.compactedEnd(of: self.topicPartition)
-      let base: Offset = self.activeSegmentBaseOffset
-      // A round needs a closed segment that is dirty, and the former leader may have compacted the one that is active here.
-      if base < epochStartOffset || compactedEnd >= base, self.activeSegmentByteCount > 0 { try self.rollActive(now: now) }
-      if try self.compactionCandidate(below: highWatermark, highWatermark: highWatermark, now: now) == nil {
-        for (segment, next) in zip(self.segments.all, self.segments.all.dropFirst()) where next.baseOffset <= highWatermark {
-          if segment.baseOffset >= max(compactedEnd, epochStartOffset) { laggedByteCount += segment.byteCount }
-        }
-      }
+    for (segment, next) in zip(self.segments.all, self.segments.all.dropFirst()) where next.baseOffset <= highWatermark {
+      if segment.baseOffset >= max(compactedEnd, epochStartOffset) { laggedByteCount += segment.byteCount }
     }
     return self.inherited.sizeLimit(configured: limit, laggedByteCount: laggedByteCount)
   }
@@ -69,7 +71,7 @@ extension PartitionLog {
     let oldest = try self.oldestTimestamp(from: compactedEnd)
     return CompactionRule.candidate(
       segments: summaries, compactedEnd: compactedEnd, limit: limit, oldestDirtyTimestamp: oldest, config: config,
-      inherited: self.inherited, now: now)
+      inherited: self.inherited, sizeLimit: self.config.retentionBytes, now: now)
   }
 
   /// The time of the first batch of the first segment with records at or after `offset`; the file time if it has none.

@@ -199,10 +199,8 @@ final class LogRewriter: Sendable {
   func hold(_ partition: TopicIDPartition) -> Bool { self.state.withLock { $0.busy.insert(partition).inserted } }
   func release(_ partition: TopicIDPartition) { self.state.withLock { _ = $0.busy.remove(partition) } }
 
-  /// Whether the cleaner is on, and whether it has failed on this log. May be called under the partition's lock.
-  func status(of partition: TopicIDPartition) -> (compacts: Bool, hasFailed: Bool) {
-    self.state.withLock { ($0.settings.compacts, $0.failed.contains(partition)) }
-  }
+  /// Whether the cleaner is on. May be read under a partition's lock.
+  var compacts: Bool { self.settings.compacts }
 
   /// Tries again to rewrite a log that has been repaired.
   func forgive(_ partition: TopicIDPartition) { self.state.withLock { _ = $0.failed.remove(partition) } }

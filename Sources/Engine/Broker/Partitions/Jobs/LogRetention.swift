@@ -100,11 +100,10 @@ struct LogRetention: Sendable {
   private func sizeLimit(_ state: inout Partition.State, now: Timestamp) -> Int64? {
     let (surroundings, configured): (PartitionSurroundings, Int64?) = (self.partition.surroundings, state.log.config.retentionBytes)
     guard state.log.config.compaction != nil, !surroundings.directory.reserve.isShort else { return configured }
-    let (compacts, hasFailed): (Bool, Bool) = surroundings.scrubber.rewriter.status(of: self.partition.key)
-    guard compacts else { return configured }
+    guard surroundings.scrubber.rewriter.compacts else { return configured }
     let (end, start): (Offset, Offset) = (state.highWatermark, state.replica.leader.epochStartOffset)
     // A log that cannot be read or rolled cannot be compacted either, and retention by age goes on.
-    return hasFailed ? nil : try? state.log.compactedSizeLimit(highWatermark: end, epochStartOffset: start, now: now)
+    return try? state.log.compactedSizeLimit(highWatermark: end, epochStartOffset: start, now: now)
   }
 
   private func takeSegments(now: Timestamp, isPrepared: Bool = false, isDiskFull: Bool = false) throws(StorageError) -> SegmentRemoval? {

@@ -142,6 +142,14 @@ def test_an_open_transaction_does_not_suspend_the_limit_for_good(brokers):
     cluster.wait_for(lambda: int(cluster.segments(1)[0].stem) > 0, "the limit applies")
 
 
+def test_tombstones_that_stay_for_a_stopped_follower_displace_nothing(brokers):
+    cluster = brokers(3)
+    cluster.create_topic([1, 2], COMPACTED | {"retention.bytes": 30_000, "delete.retention.ms": 100}, records=["only:value"])
+    cluster.stop(2)
+    write_tombstones(cluster)
+    assert not happens_within(3, lambda: described(cluster)["startOffset"] > 0)
+
+
 def test_values_that_wait_for_a_late_cleaner_displace_nothing(brokers):
     cluster = brokers(1)
     cluster.apus("broker", "config", 1, "--set", "log.cleaner.backoff.ms=3600000")

@@ -11,12 +11,11 @@ struct InheritedRecordsTests {
 
   @Test func aFirstLeaderHasNone() { #expect(self.elected(at: 0).sizeLimit(configured: 100, laggedByteCount: 0) == 100) }
 
-  @Test func theLimitWaitsForARoundThatCoversAndCountsThem() {
+  @Test func theLimitWaitsForARoundThatCoversThem() {
     var records = self.elected()
-    records.noteRound(upTo: Offset(40), countedEnd: Offset(50), tombstoneByteCount: 7)
-    records.noteRound(upTo: Offset(60), countedEnd: .zero, tombstoneByteCount: 0)
+    records.noteRound(upTo: Offset(40), tombstoneByteCount: 7)
     #expect(records.awaitsRound && records.sizeLimit(configured: 100, laggedByteCount: 100) == nil)
-    records.noteRound(upTo: Offset(60), countedEnd: Offset(50), tombstoneByteCount: 30)
+    records.noteRound(upTo: Offset(60), tombstoneByteCount: 30)
     #expect(!records.awaitsRound && records.sizeLimit(configured: 100, laggedByteCount: 0) == 130)
     #expect(records.sizeLimit(configured: 100, laggedByteCount: 0, dirtyByteCount: 500) == 630)
     #expect(records.sizeLimit(configured: .max, laggedByteCount: 0) == .max)

@@ -34,8 +34,6 @@ public struct CompactionCandidate: Hashable, Sendable {
   public var dirtyByteCount: Int64
   /// A record waits for longer than `max.compaction.lag.ms`, or the size limit waits.
   public var isOverdue: Bool
-  /// The round counts the tombstones that it leaves below this offset. See `InheritedRecords`.
-  public var inheritedEnd: Offset = .zero
 
   /// Whether it is to be done now.
   public func isDue(_ config: CompactionConfig) -> Bool { self.isOverdue || self.dirtyRatio > config.minDirtyRatio }
@@ -76,11 +74,9 @@ public enum CompactionRule {
     let isOverdue = oldestDirtyTimestamp.rawValue >= 0 && now.rawValue - oldestDirtyTimestamp.rawValue > maxLag
     let total: Int64 = segments.reduce(0) { $0 + $1.byteCount }
     let isTooLarge: Bool = sizeLimit.map { $0 >= 0 && total > $0 && dirty > $0 / 4 } == true
-    // The former leader would be due without them.
-    clean = max(0, clean - (inherited.tombstoneByteCount ?? 0))
     return CompactionCandidate(
       firstDirtyOffset: start, endOffset: end, dirtyRatio: Double(dirty) / Double(clean + dirty), dirtyByteCount: dirty,
-      isOverdue: isOverdue || isTooLarge || inherited.awaitsRound, inheritedEnd: inherited.end)
+      isOverdue: isOverdue || isTooLarge || inherited.awaitsRound)
   }
 
   /// Which runs of segments become one each: neighbours that are together no larger than one may be, and whose offsets an index can tell

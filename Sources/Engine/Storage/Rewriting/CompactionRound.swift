@@ -18,9 +18,8 @@ public struct CompactionReport: Hashable, Sendable {
   public var endOffset = Offset.zero
   /// Records before the first dirty offset have never been compacted. They are probably from an old copy of the partition's directory.
   var foundUncompacted: Bool = false
-  var inheritedEnd: Offset = .zero
-  /// Of the batches below `inheritedEnd` that another replica may have removed already: with tombstones, markers or no record.
-  var inheritedTombstoneByteCount: Int64 = 0
+  /// Of the batches that an earlier round, or another replica, could have removed: with tombstones, markers or no record.
+  var tombstoneByteCount: Int64 = 0
 }
 
 /// One round of compaction of one log: first it learns the last offset of each key in what was not compacted yet, then it writes the
@@ -94,7 +93,7 @@ struct CompactionRound: ~Copyable {
       } else if let replacement = try self.finishSegment() {
         return .replace(replacement)
       } else {
-        (self.report.endOffset, self.report.inheritedEnd) = (self.endOffset, self.candidate.inheritedEnd)
+        self.report.endOffset = self.endOffset
         self.report.keyCount = self.keys.count
         return .compacted(self.report)
       }
@@ -197,9 +196,8 @@ struct CompactionRound: ~Copyable {
     var keepsTombstone: Bool = false
     guard let left = try self.remainder(of: batch, &keepsTombstone) else { return true }
     let header = left.withUnsafeReadableBytes { BatchHeader(reading: $0)! }
-    if header.baseOffset < self.candidate.inheritedEnd, keepsTombstone || header.attributes.isControl || header.recordCount == 0 {
-      self.report.inheritedTombstoneByteCount += Int64(left.readableBytes)
-    }
+    let canExpire: Bool = keepsTombstone || header.attributes.isControl || header.recordCount == 0
+    if canExpire { self.report.tombstoneByteCount += Int64(left.readableBytes) }
     self.report.writtenRecordCount += Int64(header.recordCount)
     self.report.writtenByteCount += Int64(left.readableBytes)
     try self.writer!.append(left, header)

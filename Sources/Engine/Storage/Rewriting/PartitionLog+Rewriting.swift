@@ -38,7 +38,11 @@ extension PartitionLog {
   }
 
   /// A leader's `retention.bytes` for a compacted log; nil if there is none, or it waits for a compaction. That is then overdue.
-  public mutating func compactedSizeLimit(highWatermark: Offset, epochStartOffset: Offset, now: Timestamp) throws(StorageError) -> Int64? {
+  ///
+  /// - Parameter latest: by the clock that is ahead. One that is behind would take every segment for too young to be compacted.
+  public mutating func compactedSizeLimit(
+    highWatermark: Offset, epochStartOffset: Offset, now: Timestamp, latest: Timestamp
+  ) throws(StorageError) -> Int64? {
     guard let limit = self.config.retentionBytes, limit >= 0, self.byteCount > limit else { return self.config.retentionBytes }
     self.inherited.note(epochStartOffset: epochStartOffset, logStartOffset: self.logStartOffset)
     if self.replacement.isUnderWay { return nil }
@@ -48,8 +52,9 @@ extension PartitionLog {
     if self.inherited.awaitsRound, base < epochStartOffset || compactedEnd >= base, self.activeSegmentByteCount > 0 {
       try self.rollActive(now: now)
     }
-    if let candidate = try self.compactionCandidate(below: highWatermark, highWatermark: highWatermark, now: now) {
-      return self.inherited.sizeLimit(configured: limit, laggedByteCount: 0, dirtyByteCount: candidate.dirtyByteCount)
+    if let candidate = try self.compactionCandidate(below: highWatermark, highWatermark: highWatermark, now: latest) {
+      let dirtyByteCount: Int64 = self.byteCount(from: candidate.firstDirtyOffset)
+      return self.inherited.sizeLimit(configured: limit, laggedByteCount: 0, dirtyByteCount: dirtyByteCount)
     }
     var laggedByteCount: Int64 = 0
     for (segment, next) in zip(self.segments.all, self.segments.all.dropFirst()) where next.baseOffset <= highWatermark {
@@ -138,8 +143,7 @@ extension PartitionLog {
   /// Notes that a compaction is done, for the next to begin where it ended.
   public mutating func endCompaction(_ report: CompactionReport) {
     guard self.state == .online, report.endOffset <= self.logEndOffset else { return }
-    self.inherited.noteRound(
-      upTo: report.endOffset, countedEnd: report.inheritedEnd, tombstoneByteCount: report.inheritedTombstoneByteCount)
+    self.inherited.noteRound(upTo: report.endOffset, tombstoneByteCount: report.tombstoneByteCount)
     let known: Offset = self.recompactionStart == nil ? .zero : self.store.checkpoints.compactedEnd(of: self.topicPartition)
     self.recompactionStart = report.foundUncompacted ? .zero : report.endOffset < known ? report.endOffset : nil
     self.store.checkpoints.setCompactedEnd(max(known, report.endOffset), of: self.topicPartition)

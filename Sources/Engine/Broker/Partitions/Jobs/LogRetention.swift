@@ -97,13 +97,13 @@ struct LogRetention: Sendable {
   }
 
   /// Nil while the limit waits for a compaction. It does not if the cleaner is off, or on a disk that needs the room.
-  private func sizeLimit(_ state: inout Partition.State, now: Timestamp) -> Int64? {
+  private func sizeLimit(_ state: inout Partition.State, now: Timestamp, latest: Timestamp) -> Int64? {
     let (surroundings, configured): (PartitionSurroundings, Int64?) = (self.partition.surroundings, state.log.config.retentionBytes)
     guard state.log.config.compaction != nil, !surroundings.directory.reserve.isShort else { return configured }
     guard surroundings.scrubber.rewriter.compacts else { return configured }
     let (end, start): (Offset, Offset) = (state.highWatermark, state.replica.leader.epochStartOffset)
     // A log that cannot be read or rolled cannot be compacted either, and retention by age goes on.
-    return try? state.log.compactedSizeLimit(highWatermark: end, epochStartOffset: start, now: now)
+    return try? state.log.compactedSizeLimit(highWatermark: end, epochStartOffset: start, now: now, latest: latest)
   }
 
   private func takeSegments(now: Timestamp, isPrepared: Bool = false, isDiskFull: Bool = false) throws(StorageError) -> SegmentRemoval? {
@@ -115,13 +115,14 @@ struct LogRetention: Sendable {
       let expiryTime: Timestamp? = self.expiryTime(state)
       if expiryTime != nil || state.log.isTiered { expiryConfig = state.log.config }
       let permitted: DeletionPermit.Time? = self.partition.surroundings.lease.deletionTime(self.partition.environment)
-      if let permitted { state.log.noteTime(Timestamp(permitted.earliest.rawValue + permitted.spread.wholeMilliseconds)) }
+      let latest: Timestamp? = permitted.map { Timestamp($0.earliest.rawValue + $0.spread.wholeMilliseconds) }
+      if let latest { state.log.noteTime(latest) }
       var now: Timestamp = min(now, expiryTime ?? permitted?.earliest ?? now)
       if self.partition.environment.makes(.expiresRecordsEarly) { now = Timestamp(now.rawValue + 1_000) }
       uploadedEnd = self.uploadedEnd(state)
       var (limit, expiry): (Offset, PendingExpiry) = (state.highWatermark, exchange(&state.expiry, with: PendingExpiry()))
       if expiryTime != nil, !state.log.isTiered {
-        let sizeLimit: Int64? = self.sizeLimit(&state, now: now)
+        let sizeLimit: Int64? = self.sizeLimit(&state, now: now, latest: latest ?? now)
         let end: Offset = try state.log.expiredEnd(highWatermark: limit, now: now, sizeLimit: sizeLimit)
         let time: Instant = self.partition.environment.now()
         limit = min(limit, expiry.confirm(upTo: end, logStart: state.log.logStartOffset, confirmedAt: confirmedAt, now: time))

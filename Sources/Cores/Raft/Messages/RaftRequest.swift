@@ -99,6 +99,8 @@ public struct FetchRequest: Hashable, Sendable {
   public var lastTermStamp: Int64?
   /// The latest `FetchAnswer.readRound` that the replica has received in `term`.
   public var readRound: UInt64 = 0
+  /// As in `VoteRequest`. A replica of a static quorum that was given no voters names `NodeID.none`.
+  public var staticVoters: [NodeID] = []
   public var waitMax: Duration
   public var bytesMax: Int32
   public init(

@@ -81,9 +81,12 @@ extension RaftMachine {
       return self.refuse(request, .fetch, .invalidRequest, .forged)
     }
     if let error = self.challenge(fetch.replica) { return self.refuse(request, .fetch, error, .duplicateNodeID) }
-    if fetch.replica.node == .none {
+    // A node with a voter's ID and other voters has not made sure that this leader is the latest.
+    if fetch.replica.node == .none || self.log.voters.contains(fetch.replica) && self.log.hasOtherStaticVoters(than: fetch.staticVoters) {
       // Whoever does not say who it is reads and is not kept track of.
-      return self.answerFetch(fetch, request, mayWait: true)
+      var anonymous: FetchRequest = fetch
+      anonymous.replica = ReplicaKey(.none)
+      return self.answerFetch(anonymous, request, mayWait: true)
     }
     let position = self.position(of: fetch)
     // A replica asks for one thing at a time: what it asked for before is of no interest to it any more.

@@ -26,8 +26,10 @@ extension RaftDriver {
         self.receive($0, id, peer) { response, _ throws(QuorumMessageError) in try response.decoded() }
       }
     case .fetch(let fetch):
+      var request: Wire.FetchRequest = Wire.FetchRequest(fetch)
+      request.staticVoters = self.stateFile.staticVoters == [] ? [NodeID.none.rawValue] : self.staticVoterIDs
       // The leader may let it wait on top of the time that any answer may take.
-      peer.call(Wire.FetchRequest(fetch), timeout: timeout + fetch.waitMax) {
+      peer.call(request, timeout: timeout + fetch.waitMax) {
         self.receive($0, id, peer) { response, keep throws(QuorumMessageError) in try response.decoded { keep(.batches($0)) } }
       }
     case .fetchSnapshot(let fetch):

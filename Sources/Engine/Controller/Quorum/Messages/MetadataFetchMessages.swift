@@ -50,6 +50,7 @@ extension Wire.FetchRequest {
       waitMax: .milliseconds(Int64(self.maxWaitMs)), bytesMax: bytesMax)
     request.lastTermStamp = partition.lastFetchedEpochStamp < 0 ? nil : partition.lastFetchedEpochStamp
     request.readRound = UInt64(clamping: self.readRound)
+    request.staticVoters = self.staticVoters.map { NodeID($0) }
     return request
   }
 }

@@ -222,7 +222,10 @@ class ChangingCluster(Zones):
         return {segment: size for segment, size in sizes.items() if size < segment.stat().st_size}
 
     def wait_for_syncs(self, *numbers):
+        """Later records stay in the page cache."""
         self.wait_for(lambda: not any(map(self.unsynced_segments, numbers)), f"brokers {numbers} have synced their records")
+        # A broker that is still syncing its directory counts these records as unsynced, so one more would start another sync.
+        self.alter("flush.messages", 1_000_000)
 
     def wait_for_backup(self, end=None):
         """Until it ends at this offset, or where the log does."""

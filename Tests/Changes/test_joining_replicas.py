@@ -90,7 +90,6 @@ def test_targets_sync_what_was_committed_during_the_move(brokers):
     cluster.reassign(3, 4)
     cluster.write(OLD)
     cluster.wait_for_syncs(1, 2)
-    cluster.alter("flush.messages", 1_000_000)
     cluster.restart(3, 4)
     cluster.wait_for_isr(3, 4)
     cluster.lose_power(3)

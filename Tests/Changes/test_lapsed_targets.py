@@ -104,7 +104,6 @@ def test_a_move_under_os_keeps_old_records_on_disk(brokers):
     cluster = brokers(5)
     cluster.create_topic([1, 2], WITHOUT_SYNCS)
     cluster.wait_for_syncs(1, 2)
-    cluster.alter("flush.messages", 1_000_000)
     cluster.reassign(3, 4)
     cluster.wait_for_isr(3, 4)
     cluster.lose_power(3)

@@ -1,10 +1,12 @@
 """With `compact,delete`, a new leader's `retention.bytes` deletes no key that the former leader would have kept."""
 
+import time
+
 import pytest
 from confluent_kafka import Producer
 
 import single_requests as requests
-from changing_cluster import SMALL_SEGMENTS, happens_within
+from changing_cluster import HOUR_MS, SMALL_SEGMENTS, happens_within
 from single_requests import TOPIC
 from test_fresh_damage import flip
 from test_size_limits import described
@@ -127,7 +129,7 @@ def test_a_raised_compaction_lag_makes_a_new_leader_wait_even_with_uncommitted_w
     assert not happens_within(3, lambda: int(cluster.segments(2)[0].stem) > 0)
 
 
-def test_an_open_transaction_does_not_suspend_the_limit_for_good(brokers):
+def test_the_limit_waits_for_the_end_of_an_open_transaction(brokers):
     cluster = brokers(1)
     cluster.create_topic([1], COMPACTED | {"retention.bytes": 30_000}, records=["only:value"])
     producer = Producer({"bootstrap.servers": cluster.bootstrap, "transactional.id": "t", "transaction.timeout.ms": 600_000})
@@ -139,7 +141,28 @@ def test_an_open_transaction_does_not_suspend_the_limit_for_good(brokers):
     cluster.restart(1)
     for number in range(20):
         cluster.write([f"key-{number}:{'x' * 4_000}"])
+    assert not happens_within(2, lambda: int(cluster.segments(1)[0].stem) > 0)
+    producer.commit_transaction(30)
     cluster.wait_for(lambda: int(cluster.segments(1)[0].stem) > 0, "the limit applies")
+
+
+def test_a_record_that_is_dated_ahead_does_not_let_old_values_displace_a_key(brokers):
+    cluster = brokers(1)
+    cluster.create_topic([1], COMPACTED | {"retention.bytes": 30_000, "min.compaction.lag.ms": 200}, records=["only:value"])
+    cluster.close_segment()
+    cluster.write(["ahead:value"], timestamp=int(time.time() * 1_000) + HOUR_MS // 2)
+    for _ in range(16):
+        cluster.close_segment()
+    assert not happens_within(2, lambda: described(cluster)["startOffset"] > 0)
+    assert len(cluster.log_bytes(1)) > 60_000
+
+
+def test_values_that_the_compaction_lag_keeps_do_count(brokers):
+    cluster = brokers(1)
+    cluster.create_topic([1], COMPACTED | {"retention.bytes": 30_000, "min.compaction.lag.ms": HOUR_MS})
+    for _ in range(16):
+        cluster.close_segment()
+    cluster.wait_for(lambda: len(cluster.log_bytes(1)) < 30_000 + 2 * 4_096, "the limit applies")
 
 
 def test_tombstones_that_stay_for_a_stopped_follower_displace_nothing(brokers):

@@ -320,7 +320,8 @@ public final class TopicKeys: KeyGroup {
   ) { $0.isTiered = $1 }
   public let retentionBytes: TopicKey<Int64?> = .init(
     "retention.bytes", KeyType<Int64>.long.map { $0 < 0 ? nil : $0 }, "-1", broker: .named("log.retention.bytes"), kafka: .has,
-    "The partition size above which old segments are deleted, in bytes before segment compression; -1 means no limit."
+    "The partition size above which old segments are deleted, in bytes before segment compression; -1 means no limit. "
+      + "With compaction, tombstones and records that await compaction do not count."
   ) { $0.retentionBytes = $1 }
   public let retentionFromArrival: TopicKey<Bool> = .init(
     "retention.from.arrival", .boolean, "false", broker: .none, kafka: .lacks,

@@ -76,8 +76,8 @@ public indirect enum BrokerEvent: Sendable {
   case sealed(TopicPartition, SealingReport)
   /// A compaction or sealing that takes long has read so many bytes.
   case rewriting(TopicPartition, byteCount: Int64, of: Int64)
-  /// The log is neither compacted nor sealed any more before the next start of the broker.
-  case rewritingFailed(TopicPartition, cause: StorageError)
+  /// The log is neither compacted nor sealed until the retry or, without one, the next start of the broker.
+  case rewritingFailed(TopicPartition, cause: StorageError, retryAfter: Duration?)
   /// Stored bytes are not what was written. They are fetched from another replica.
   case damageFound(TopicPartition, [DamagedRange])
   /// All of it is as it was. The replica that had it is nil if nothing was lost.

@@ -175,7 +175,7 @@ extension PartitionLog {
   private mutating func beginTruncation() throws(StorageError) {
     self.gate.close()
     self.segments.beginTruncation()
-    self.inherited = InheritedRecords()
+    self.compactedLimit = CompactedSizeLimit()
     try self.replacement.revoke(in: self.directory, of: self.store, gate: self.gate)
     do throws(DiskError) { try self.store.writeAhead.revoke(self.topicPartition) } catch {
       if self.store.writeAhead.failure != nil { self.takeOffline("truncation failed: \(error)") }

@@ -49,7 +49,7 @@ public struct PartitionLog: Sendable {
   var segmentList: SegmentListFile
   /// The next compaction begins here, because the checkpoint is not of these segments.
   var recompactionStart: Offset?
-  var inherited: InheritedRecords = InheritedRecords()
+  var compactedLimit: CompactedSizeLimit = CompactedSizeLimit()
   /// The lowest offset at which a truncation has ended the log since `takeLowestStart`.
   var lowestCut: Offset = Offset(.max)
 

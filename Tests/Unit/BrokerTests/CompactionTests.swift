@@ -83,7 +83,7 @@ struct CompactionTests {
     for _ in 0..<refusals { node.disk.inject(DiskFault(.remove, .tooManyOpenFiles, pathSuffix: ".log.cleaned")) }
     for round in 0..<60 { try self.send(node, (0..<5).map { ("key-\($0)", "value-\(round)") }) }
     node.environment.advance(by: .seconds(600))
-    #expect(node.events.contains { if case .rewritingFailed = $0 { true } else { false } })
+    #expect(node.events.contains { if case .rewritingFailed(_, _, retryAfter: .seconds(60)) = $0 { true } else { false } })
     #expect(try self.read(node).count < 80)
     #expect(!node.disk.names(in: "data/table-0").contains { $0.hasSuffix(".swap") || $0.hasSuffix(".cleaned") })
   }

@@ -55,11 +55,10 @@ public enum CompactionRule {
   /// - Returns: nil if there is nothing to do.
   public static func candidate(
     segments: [SegmentSummary], compactedEnd: Offset, limit: Offset, oldestDirtyTimestamp: Timestamp, config: CompactionConfig,
-    inherited: InheritedRecords = InheritedRecords(), sizeLimit: Int64? = nil, now: Timestamp
+    compactedLimit: CompactedSizeLimit = CompactedSizeLimit(), sizeLimit: Int64? = nil, now: Timestamp
   ) -> CompactionCandidate? {
-    guard let active = segments.last, let first = segments.first else { return nil }
-    // What was noted may be of a log before this one.
-    let start = (first.baseOffset...active.baseOffset).contains(compactedEnd) ? compactedEnd : first.baseOffset
+    guard let first = segments.first else { return nil }
+    let start: Offset = Self.firstDirtyOffset(segments, compactedEnd: compactedEnd)
     let minLag = config.minLag.wholeMilliseconds
     var (end, clean, dirty) = (first.baseOffset, Int64(0), Int64(0))
     for (segment, next) in zip(segments, segments.dropFirst()) {
@@ -76,7 +75,13 @@ public enum CompactionRule {
     let isTooLarge: Bool = sizeLimit.map { $0 >= 0 && total > $0 && dirty > $0 / 4 } == true
     return CompactionCandidate(
       firstDirtyOffset: start, endOffset: end, dirtyRatio: Double(dirty) / Double(clean + dirty), dirtyByteCount: dirty,
-      isOverdue: isOverdue || isTooLarge || inherited.awaitsRound)
+      isOverdue: isOverdue || isTooLarge || compactedLimit.awaitsRound)
+  }
+
+  static func firstDirtyOffset(_ segments: [SegmentSummary], compactedEnd: Offset) -> Offset {
+    guard let active = segments.last, let first = segments.first else { return .zero }
+    // What was noted may be of a log before this one.
+    return (first.baseOffset...active.baseOffset).contains(compactedEnd) ? compactedEnd : first.baseOffset
   }
 
   /// Which runs of segments become one each: neighbours that are together no larger than one may be, and whose offsets an index can tell

@@ -44,23 +44,18 @@ extension PartitionLog {
     highWatermark: Offset, epochStartOffset: Offset, now: Timestamp, latest: Timestamp
   ) throws(StorageError) -> Int64? {
     guard let limit = self.config.retentionBytes, limit >= 0, self.byteCount > limit else { return self.config.retentionBytes }
-    self.inherited.note(epochStartOffset: epochStartOffset, logStartOffset: self.logStartOffset)
+    self.compactedLimit.note(epochStartOffset: epochStartOffset, logStartOffset: self.logStartOffset)
     if self.replacement.isUnderWay { return nil }
     let compactedEnd: Offset = self.store.checkpoints.compactedEnd(of: self.topicPartition)
     let base: Offset = self.activeSegmentBaseOffset
     // A round needs a closed segment that is dirty, and the former leader may have compacted the one that is active here.
-    if self.inherited.awaitsRound, base < epochStartOffset || compactedEnd >= base, self.activeSegmentByteCount > 0 {
+    if self.compactedLimit.awaitsRound, base < epochStartOffset || compactedEnd >= base, self.activeSegmentByteCount > 0 {
       try self.rollActive(now: now)
     }
-    if let candidate = try self.compactionCandidate(below: highWatermark, highWatermark: highWatermark, now: latest) {
-      let dirtyByteCount: Int64 = self.byteCount(from: candidate.firstDirtyOffset)
-      return self.inherited.sizeLimit(configured: limit, laggedByteCount: 0, dirtyByteCount: dirtyByteCount)
-    }
-    var laggedByteCount: Int64 = 0
-    for (segment, next) in zip(self.segments.all, self.segments.all.dropFirst()) where next.baseOffset <= highWatermark {
-      if segment.baseOffset >= max(compactedEnd, epochStartOffset) { laggedByteCount += segment.byteCount }
-    }
-    return self.inherited.sizeLimit(configured: limit, laggedByteCount: laggedByteCount)
+    let minLag: Duration = self.config.compaction?.minLag ?? .zero
+    return self.compactedLimit.sizeLimit(
+      configured: limit, segments: try self.segments.summaries(withTimestamps: minLag > .zero),
+      compactedEnd: min(compactedEnd, self.recompactionStart ?? Offset(.max)), highWatermark: highWatermark, minLag: minLag, now: latest)
   }
 
   private mutating func compactionCandidate(
@@ -76,7 +71,7 @@ extension PartitionLog {
     let oldest = try self.oldestTimestamp(from: compactedEnd)
     return CompactionRule.candidate(
       segments: summaries, compactedEnd: compactedEnd, limit: limit, oldestDirtyTimestamp: oldest, config: config,
-      inherited: self.inherited, sizeLimit: self.config.retentionBytes, now: now)
+      compactedLimit: self.compactedLimit, sizeLimit: self.config.retentionBytes, now: now)
   }
 
   /// The time of the first batch of the first segment with records at or after `offset`; the file time if it has none.
@@ -143,7 +138,7 @@ extension PartitionLog {
   /// Notes that a compaction is done, for the next to begin where it ended.
   public mutating func endCompaction(_ report: CompactionReport) {
     guard self.state == .online, report.endOffset <= self.logEndOffset else { return }
-    self.inherited.noteRound(upTo: report.endOffset, tombstoneByteCount: report.tombstoneByteCount)
+    self.compactedLimit.noteRound(upTo: report.endOffset, tombstoneByteCount: report.tombstoneByteCount)
     let known: Offset = self.recompactionStart == nil ? .zero : self.store.checkpoints.compactedEnd(of: self.topicPartition)
     self.recompactionStart = report.foundUncompacted ? .zero : report.endOffset < known ? report.endOffset : nil
     self.store.checkpoints.setCompactedEnd(max(known, report.endOffset), of: self.topicPartition)

@@ -279,13 +279,15 @@ final class LogRewriter: Sendable {
     // A log that is out of service has said why.
     if partition.hasFailed { return }
     self.state.withLock { _ = $0.failed.insert(partition.key) }
+    var retryAfter: Duration?
     if case .disk = error, error.damagedFile == nil {
+      retryAfter = Self.refusalInterval
       // What the disk refuses now, for want of room perhaps, it may grant later. Until then the other logs have their turn.
       _ = self.environment.schedule(after: Self.refusalInterval) { [weak self] in self?.forgive(partition.key) }
       if error.isTransient { return }
     }
     if error.damagedFile != nil { return partition.surroundings.scrubber.suspect(partition, error) }
-    self.events.record(.rewritingFailed(partition.topicPartition, cause: error))
+    self.events.record(.rewritingFailed(partition.topicPartition, cause: error, retryAfter: retryAfter))
   }
 
   // MARK: What is due in one log

@@ -97,17 +97,17 @@ struct LogRetention: Sendable {
   }
 
   /// Nil while the limit waits for a compaction. It does not if the cleaner is off, or on a disk that needs the room.
-  private func sizeLimit(_ state: inout Partition.State, now: Timestamp, latest: Timestamp) -> Int64? {
+  private func sizeLimit(_ state: inout Partition.State, now: Timestamp, latest: Timestamp) throws(StorageError) -> Int64? {
     let (surroundings, configured): (PartitionSurroundings, Int64?) = (self.partition.surroundings, state.log.config.retentionBytes)
     guard state.log.config.compaction != nil, !surroundings.directory.reserve.isShort else { return configured }
     guard surroundings.scrubber.rewriter.compacts else { return configured }
     let (end, start): (Offset, Offset) = (state.highWatermark, state.replica.leader.epochStartOffset)
-    // A log that cannot be read or rolled cannot be compacted either, and retention by age goes on.
-    return try? state.log.compactedSizeLimit(highWatermark: end, epochStartOffset: start, now: now, latest: latest)
+    return try state.log.compactedSizeLimit(highWatermark: end, epochStartOffset: start, now: now, latest: latest)
   }
 
   private func takeSegments(now: Timestamp, isPrepared: Bool = false, isDiskFull: Bool = false) throws(StorageError) -> SegmentRemoval? {
     var (expiryConfig, uploadedEnd): (LogConfig?, Offset) = (nil, .zero)
+    var sizeError: StorageError?
     let ticket = try self.partition.withAttachedLog { state throws(StorageError) -> RetentionTicket? in
       guard state.isInService else { return nil }
       // In this order, so that a heartbeat in between confirms nothing that this replica lacks.
@@ -122,7 +122,9 @@ struct LogRetention: Sendable {
       uploadedEnd = self.uploadedEnd(state)
       var (limit, expiry): (Offset, PendingExpiry) = (state.highWatermark, exchange(&state.expiry, with: PendingExpiry()))
       if expiryTime != nil, !state.log.isTiered {
-        let sizeLimit: Int64? = self.sizeLimit(&state, now: now, latest: latest ?? now)
+        var sizeLimit: Int64?
+        // A log that cannot be read or rolled cannot be compacted either, and retention by age goes on.
+        do throws(StorageError) { sizeLimit = try self.sizeLimit(&state, now: now, latest: latest ?? now) } catch { sizeError = error }
         let end: Offset = try state.log.expiredEnd(highWatermark: limit, now: now, sizeLimit: sizeLimit)
         let time: Instant = self.partition.environment.now()
         limit = min(limit, expiry.confirm(upTo: end, logStart: state.log.logStartOffset, confirmedAt: confirmedAt, now: time))
@@ -130,6 +132,9 @@ struct LogRetention: Sendable {
       }
       return try state.log.beginRetention(
         highWatermark: limit, uploadedEnd: uploadedEnd, now: now, isDiskFull: isDiskFull, expiresRecords: expiryTime != nil)
+    }
+    if let sizeError {
+      self.partition.events.record(.backgroundWorkFailed(what: "retention.bytes of \(self.partition.topicPartition)", cause: sizeError))
     }
     guard let ticket else { return nil }
     let isCheckpointed: Bool

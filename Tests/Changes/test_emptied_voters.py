@@ -6,12 +6,13 @@ from contextlib import suppress
 import pytest
 
 import single_requests as requests
-from changing_cluster import NEW, OLD, happens_within
+from changing_cluster import NEW, OLD, MetadataRelay, happens_within
 from Harness.cluster import Cluster
 from single_requests import TOPIC
 
 METADATA = "__cluster_metadata-0"
 SETTINGS = {"auto.leader.rebalance.enable": "false", "broker.session.timeout.ms": 3_000}
+ELECTED = "became the active controller"
 JOINING = {"controller.quorum.auto.join.enable": "true"}
 
 
@@ -54,9 +55,8 @@ def expect_records(cluster, expected):
     assert list(dict.fromkeys(found)) == expected
 
 
-@pytest.mark.parametrize(("dynamic", "lost"), [(True, "directory"), (True, "all metadata"), (False, "segments")])
-def test_a_voter_without_its_log_elects_no_outdated_controller(start_three, dynamic, lost):
-    cluster = start_three(dynamic)
+def leave_one_voter_behind(cluster):
+    """It is paused. The other two have the new records, and are killed."""
     current = cluster.controller()
     behind, emptied = (number for number in cluster.nodes if number != current)
     create_and_write(cluster, [current, behind, emptied])
@@ -65,6 +65,13 @@ def test_a_voter_without_its_log_elects_no_outdated_controller(start_three, dyna
     write(cluster, current, NEW)
     cluster.nodes[emptied].kill()
     cluster.nodes[current].kill()
+    return current, behind, emptied
+
+
+@pytest.mark.parametrize(("dynamic", "lost"), [(True, "directory"), (True, "all metadata"), (False, "segments")])
+def test_a_voter_without_its_log_elects_no_outdated_controller(start_three, dynamic, lost):
+    cluster = start_three(dynamic)
+    current, behind, emptied = leave_one_voter_behind(cluster)
     metadata = cluster.nodes[emptied].data / METADATA
     if lost != "segments":
         shutil.rmtree(metadata)
@@ -80,6 +87,56 @@ def test_a_voter_without_its_log_elects_no_outdated_controller(start_three, dyna
     for node in (cluster.nodes[current], cluster.nodes[emptied]):
         node.wait_until_ready()
     expect_records(cluster, OLD + NEW)
+
+
+def test_a_new_controller_with_bootstrap_servers_elects_no_outdated_static_voter(start_three):
+    cluster = start_three(dynamic=False)
+    current, behind, emptied = leave_one_voter_behind(cluster)
+    new = cluster.nodes[emptied]
+    shutil.rmtree(new.data)
+    new.arguments = ["--cluster-id", cluster.nodes[current].cluster]
+    voters = new.settings.pop("controller.quorum.voters").split(",")
+    new.settings["controller.quorum.bootstrap.servers"] = ",".join(voter.split("@")[1] for voter in voters)
+    new.spawn()
+    elections = cluster.nodes[behind].log_text().count(ELECTED)
+    cluster.nodes[behind].resume()
+    assert not happens_within(6, lambda: cluster.nodes[behind].log_text().count(ELECTED) > elections)
+    cluster.nodes[current].spawn()
+    for node in (cluster.nodes[current], new):
+        node.wait_until_ready()
+    expect_records(cluster, OLD + NEW)
+    cluster.wait_until(lambda: f"voter {emptied} does not count" in cluster.nodes[current].log_text(), "a warning")
+
+
+def test_an_emptied_voter_that_returns_as_a_broker_gives_a_deposed_controller_no_majority(tmp_path, request):
+    cluster = Cluster(tmp_path, 3, SETTINGS | JOINING | {"controller.quorum.fetch.timeout.ms": 1_500}, dynamic=True)
+    request.addfinalizer(cluster.end)
+    relays = {number: MetadataRelay(voter.split("@")[1]) for number, voter in enumerate(cluster.voters.split(","), 1)}
+    for number, node in cluster.nodes.items():
+        request.addfinalizer(relays[number].server_close)
+        node.settings["controller.quorum.bootstrap.servers"] = ",".join(relay.address for relay in relays.values())
+        node.settings["advertised.listeners"] = f"PLAINTEXT://{node.address},CONTROLLER://{relays[number].address}"
+    start_all(cluster)
+    deposed = cluster.controller()
+    kept, emptied = (number for number in cluster.nodes if number != deposed)
+    create_and_write(cluster, [deposed, kept, emptied])
+    cluster.nodes[deposed].pause()
+    # It does not learn of the next election.
+    relays[deposed].pass_on = lambda frame: b""
+    cluster.wait_until(lambda: leader_id(cluster.nodes[kept]) == kept, "a new leader")
+    write(cluster, kept, NEW)
+    broker = cluster.nodes[emptied]
+    for node in (cluster.nodes[kept], broker):
+        node.kill()
+    relays[deposed].pass_on = lambda frame: frame
+    shutil.rmtree(broker.data / METADATA)
+    broker.settings |= {"process.roles": "broker", "listeners": broker.settings["listeners"].split(",")[0]}
+    for key in ("advertised.listeners", *JOINING):
+        del broker.settings[key]
+    broker.spawn()
+    cluster.wait_until(lambda: (broker.data / METADATA).exists(), "the broker's start")
+    cluster.nodes[deposed].resume()
+    assert requests.create_topic(cluster.nodes[deposed], [deposed], name="split", timeout_ms=6_000)[0] is not None
 
 
 def test_the_first_node_begins_no_second_quorum_while_the_others_have_no_leader(start_three):

@@ -387,7 +387,7 @@ struct SimCounts {
     case .stalePersistToken: self.staleTokens += 1
     case .requestRefused: self.refused += 1
     case .becameUnattached, .preVoteBegan, .electionBegan, .electionLost, .elected, .followed, .resigned, .voteGranted, .voteRefused,
-      .answerIgnored, .progressWentBack, .snapshotDownloadAbandoned, .snapshotRefused, .conflict, .mustStop:
+      .answerIgnored, .progressWentBack, .voterNotCounted, .snapshotDownloadAbandoned, .snapshotRefused, .conflict, .mustStop:
       break
     }
   }

@@ -77,9 +77,7 @@ struct ConflictTests {
 
   /// Voter 2 was paused as the leader of term 4. Voter 3 and this one's former disk have moved on to term 5.
   private static func newcomerRejectsDeposedLeader(_ mutants: RaftMutant) -> Bool {
-    let log = LogSummary(voters: Replica.voters([1, 2, 3], .staticVoters), version: .staticVoters)
-    var replica = Replica(
-      RaftMachine(config: Replica.config(1), hardState: HardState(isNewcomer: true), log: log, seed: 7, now: .origin, mutants: mutants))
+    var replica = Self.staticReplica(HardState(isNewcomer: true), mutants)
     replica.take(.timerFired)
     replica.reply(from: 2, .fetch, QuorumStatus(error: .fencedLeaderEpoch, term: Term(4), leader: NodeID(2)))
     let confirmation = replica.ask(.beginQuorum(Replica.begin(2, 4)))
@@ -90,13 +88,55 @@ struct ConflictTests {
     return replica.machine.role == .follower
   }
 
+  private static func staticReplica(_ state: HardState, _ mutants: RaftMutant) -> Replica {
+    let log = LogSummary(voters: Replica.voters([1, 2, 3], .staticVoters), version: .staticVoters)
+    return Replica(RaftMachine(config: Replica.config(1), hardState: state, log: log, seed: 7, now: .origin, mutants: mutants))
+  }
+
+  /// With five voters, 4 and 5 may have replaced leader 2, together with this one's former disk.
+  private static func newcomerConfirmsOnlyItsQuorum(_ mutants: RaftMutant) -> Bool {
+    ([[1, 2, 3], [1, 2, 3, 4, 5]] as [[Int32]]).allSatisfy { voters in
+      var replica = Self.staticReplica(HardState(isNewcomer: true), mutants)
+      replica.ask(.vote(Replica.vote(3, 4, log: (3, 9), isPreVote: true)))
+      guard replica.ask(.beginQuorum(Replica.begin(2, 4)))?.status.error == .brokerNotAvailable else { return false }
+      replica.sync()
+      var fetched = FetchAnswer<EntryRun>(highWatermark: .zero, logStart: .zero, content: .entries(Replica.run(0, 2, term: 4)))
+      fetched.staticVoters = voters.map { NodeID($0) }
+      replica.reply(from: 2, .fetch, QuorumStatus(term: Term(4), leader: NodeID(2)), .fetch(fetched))
+      replica.sync()
+      return replica.ask(.beginQuorum(Replica.begin(2, 4)))?.status.error == (voters.count == 3 ? ErrorCode.none : .brokerNotAvailable)
+    }
+  }
+
+  private static func leaderCountsOnlyItsQuorum(_ mutants: RaftMutant) -> Bool {
+    ([[], [1, 2, 3], [1, 2], [-1]] as [[Int32]]).allSatisfy { voters in
+      var replica = Self.staticReplica(HardState(), mutants)
+      replica.win()
+      var fetch = Replica.fetch(2, 1, (1, replica.machine.log.endIndex.rawValue))
+      fetch.staticVoters = voters.map { NodeID($0) }
+      replica.ask(.fetch(fetch))
+      return (replica.machine.highWatermark > .zero) == (voters.isEmpty || voters.count == 3)
+    }
+  }
+
+  private static func electsOnlyInItsQuorum(_ mutants: RaftMutant) -> Bool {
+    ([[], [1, 2, 3], [1, 2, 3, 4, 5]] as [[Int32]]).allSatisfy { voters in
+      var replica = Self.staticReplica(HardState(), mutants)
+      var vote = Replica.vote(2, 4, log: (3, 9), isPreVote: true)
+      vote.staticVoters = voters.map { NodeID($0) }
+      return replica.ask(.vote(vote))?.body == .vote(isGranted: voters.count != 5)
+    }
+  }
+
   private static let scenarios: [(mutant: RaftMutant, isSafe: @Sendable (RaftMutant) -> Bool)] = [
     (.forgetsCommitAtRestart, { Self.keepsCommittedEntriesAfterRestart($0) }), (.ignoresTermStamps, { Self.rejectsOtherHistory($0) }),
     (.countsDuplicateVoter, { Self.ignoresSecondProcess($0) }), (.supersededVoterStands, { Self.supersededVoterWaits($0) }),
     (.followsDeposedLeader, { Self.newcomerRejectsDeposedLeader($0) }),
+    (.confirmsOtherQuorum, { Self.newcomerConfirmsOnlyItsQuorum($0) }), (.countsOtherQuorum, { Self.leaderCountsOnlyItsQuorum($0) }),
+    (.electsOtherQuorum, { Self.electsOnlyInItsQuorum($0) }),
   ]
 
-  @Test("Stays safe, and each mutant does not", arguments: 0..<5)
+  @Test("Stays safe, and each mutant does not", arguments: 0..<8)
   func scenario(_ index: Int) {
     let (mutant, isSafe) = Self.scenarios[index]
     #expect(isSafe([]) && !mutant.isEmpty)

@@ -236,15 +236,6 @@ struct LeaderTests {
     #expect(replica.machine == before)
   }
 
-  @Test(arguments: [[], [1, 2, 3], [1, 2], [-1]] as [[Int32]]) func aVoterCountsUnlessItNamesOtherVoters(voters: [Int32]) {
-    var replica = Replica(1, version: .staticVoters)
-    replica.win()
-    var fetch = Replica.fetch(2, 1, (1, replica.machine.log.endIndex.rawValue))
-    fetch.staticVoters = voters.map { NodeID($0) }
-    replica.ask(.fetch(fetch))
-    #expect((replica.machine.highWatermark > .zero) == (voters.isEmpty || voters.count == 3))
-  }
-
   @Test("A replica that says it has less than before is believed, traced, and does not move the high watermark back")
   func progressBack() {
     var replica = Self.leader()

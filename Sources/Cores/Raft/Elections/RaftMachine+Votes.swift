@@ -87,8 +87,8 @@ extension RaftMachine {
       // On a slow disk, the candidate hears only the response to a repeated request.
       if self.isNewcomer, self.hardState.votedFor != nil, vote.logEnd >= self.log.end { return nil }
     }
-    // Its own list may lack the voter that has the entries which it has lost.
-    if self.isNewcomer, self.log.hasOtherStaticVoters(than: vote.staticVoters) { return .isNewcomer(unheard: [vote.candidate.node]) }
+    // It may have lost entries that were committed with the candidate's voters, and has compared its log only with its own.
+    if self.log.hasOtherStaticVoters(than: vote.staticVoters), !self.isMutated(.electsOtherQuorum) { return .otherStaticVoters }
     if vote.logEnd < self.log.end && !self.isMutated(.ignoresLogEnd) { return .logIsBehind(own: self.log.end) }
     // A candidate with a longer log may be the only one that can win.
     if vote.isPreVote, vote.logEnd == self.log.end, self.isUnfitToLead(vote.candidate.node) { return .candidateIsUnreachable }
@@ -174,10 +174,19 @@ extension RaftMachine {
       self.becomeFollower(of: begin.leader, at: address, begin.term)
     }
     self.hearLeader()
-    // Success would confirm the leader's reads.
-    var answer = OutgoingAnswer(self.status(self.termSurvey != nil && !self.knowsOtherVoters ? .brokerNotAvailable : .none))
+    var answer = OutgoingAnswer(self.status(self.mayConfirmReads ? .none : .brokerNotAvailable))
     answer.cannotReachLeader = self.cannotReachLeader
     self.outbox.append(.answer(request, answer))
+  }
+
+  /// A successful BeginQuorumEpoch confirms the leader's reads. A replica that has lost its disk asks only its own voters who leads.
+  private var mayConfirmReads: Bool {
+    if self.termSurvey != nil, !self.knowsOtherVoters { return false }
+    guard self.log.version < .dynamicVoters, !self.isMutated(.confirmsOtherQuorum) else { return true }
+    guard self.isVoter, !self.log.hasOtherStaticVoters(than: self.following.leaderVoters ?? []) else { return false }
+    // It has compared the voters of a candidate before it voted.
+    if !self.isNewcomer || self.hardState.votedFor?.node == self.following.leader { return true }
+    return self.following.leaderVoters != nil && !self.leaderHasOtherVoters
   }
 
   mutating func handleEndQuorum(_ end: EndQuorumRequest, _ request: RequestID) {

@@ -142,7 +142,7 @@ extension RaftMachine {
   /// By the leader's last response. Kafka and earlier releases say it only in their first entry, which a snapshot may have replaced.
   var leaderHasOtherVoters: Bool {
     guard self.isStatic, self.isVoter else { return false }
-    let voters: [NodeID] = self.following.leaderVoters
+    let voters: [NodeID] = self.following.leaderVoters ?? []
     return voters.isEmpty ? self.log.leaderHasOtherVoters : self.log.hasOtherStaticVoters(than: voters)
   }
 

@@ -53,6 +53,12 @@ public struct RaftMutant: OptionSet, Hashable, Sendable {
   public static let supersededVoterStands: RaftMutant = RaftMutant(rawValue: 1 << 21)
   /// A voter with an empty disk follows the first leader that it hears of.
   public static let followsDeposedLeader: RaftMutant = RaftMutant(rawValue: 1 << 25)
+  /// A voter with an empty disk confirms the reads of a leader that has other static voters.
+  public static let confirmsOtherQuorum: RaftMutant = RaftMutant(rawValue: 1 << 26)
+  /// A leader counts the fetches of a voter that has other static voters.
+  public static let countsOtherQuorum: RaftMutant = RaftMutant(rawValue: 1 << 27)
+  /// A replica votes for a candidate that has other static voters.
+  public static let electsOtherQuorum: RaftMutant = RaftMutant(rawValue: 1 << 28)
 
   // These need connections that open in one direction only.
 

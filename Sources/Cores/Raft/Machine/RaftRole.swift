@@ -60,8 +60,8 @@ struct Following: Hashable, Sendable {
   var since: Instant = .origin
   /// The latest `FetchAnswer.readRound` of this leader.
   var readRound: UInt64 = 0
-  /// Its `FetchAnswer.staticVoters`.
-  var leaderVoters: [NodeID] = []
+  /// Its `FetchAnswer.staticVoters`; nil before its first response.
+  var leaderVoters: [NodeID]?
   /// Since the last successful one.
   var failedFetchCount: Int = 0
   var silence = SilenceDetector(timeout: .zero, heard: .origin)
@@ -121,6 +121,8 @@ public struct ReplicaProgress: Hashable, Sendable {
   var announceAt = Instant.origin
   /// The latest round of read confirmation this voter has answered, and the request of the present round.
   var confirmedRound: UInt64 = 0
+  /// By its last fetch.
+  var hasOtherStaticVoters: Bool = false
   var confirmCall: CallID?
   var confirmAt = Instant.origin
   /// The latest round that a fetch response has carried to this voter.

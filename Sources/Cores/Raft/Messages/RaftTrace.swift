@@ -18,6 +18,8 @@ public enum RaftTrace: Hashable, Sendable {
   case votersChanged(VoterSet, index: LogIndex)
   /// A replica says it has less than it said before: its disk forgot, or the request is old.
   case progressWentBack(ReplicaKey, from: LogIndex, to: LogIndex)
+  /// The leader does not count this static voter, which was configured with other voters or none.
+  case voterNotCounted(NodeID)
   case snapshotDownloadBegan(LogEnd)
   case snapshotDownloadAbandoned(LogEnd, AnswerRefusal)
   case snapshotRefused(LogEnd, SnapshotRefusal)
@@ -85,6 +87,8 @@ public enum VoteRefusal: Hashable, Sendable {
   case candidateIsUnreachable
   /// This voter began with an empty disk, and votes once it knows that these have no longer log.
   case isNewcomer(unheard: [NodeID])
+  /// The candidate was configured with other voters.
+  case otherStaticVoters
 }
 
 /// Why a request was refused with an error.

@@ -82,7 +82,12 @@ extension RaftMachine {
     }
     if let error = self.challenge(fetch.replica) { return self.refuse(request, .fetch, error, .duplicateNodeID) }
     // A node with a voter's ID and other voters has not made sure that this leader is the latest.
-    if fetch.replica.node == .none || self.log.voters.contains(fetch.replica) && self.log.hasOtherStaticVoters(than: fetch.staticVoters) {
+    let hasOtherVoters: Bool = self.log.voters.contains(fetch.replica) && self.log.hasOtherStaticVoters(than: fetch.staticVoters)
+    if let place = self.voterIndex(of: fetch.replica), self.leading.voters[place].hasOtherStaticVoters != hasOtherVoters {
+      self.leading.voters[place].hasOtherStaticVoters = hasOtherVoters
+      if hasOtherVoters { self.trace(.voterNotCounted(fetch.replica.node)) }
+    }
+    if fetch.replica.node == .none || hasOtherVoters && !self.isMutated(.countsOtherQuorum) {
       // Whoever does not say who it is reads and is not kept track of.
       var anonymous: FetchRequest = fetch
       anonymous.replica = ReplicaKey(.none)

@@ -68,14 +68,18 @@ extension RaftDriver {
       }
       // Its directory ID is the same, so a dynamic quorum too takes it for the voter that had those records.
       let committed: CommittedOffsetFile = CommittedOffsetFile(disk: environment.disk, logDirectory: store.path)
-      let mayHaveVoted: Bool = summary.endIndex == .zero && summary.voters.isEmpty && (!config.mayBootstrap || committed.hasDynamicPeers)
-      let hasLostRecords: Bool = config.isController && (mayHaveVoted || summary.endIndex < committed.read()?.index ?? .zero)
+      // Even a new directory is asked for its vote by a static voter, which may have missed the upgrade to a dynamic quorum.
+      let mayBeKnown: Bool = config.isController || !config.mayBootstrap || committed.hasDynamicPeers
+      let mayHaveVoted: Bool = summary.endIndex == .zero && !summary.voters.contains(config.local) && mayBeKnown
+      // A former voter that starts as a broker is still counted.
+      let hasLostRecords: Bool = mayHaveVoted || summary.endIndex < committed.read()?.index ?? .zero
       // An earlier release did not note its peers.
       let mayHavePeers: Bool =
         (summary.version >= .dynamicVoters || summary.voters.isEmpty)
         && config.bootstrapServers.contains { $0 != config.voter.address(at: config.listener) }
       if hasLostRecords, mayHavePeers || committed.hasDynamicPeers {
         config.hasOutdatedVoters = true
+        config.bootstrapServers += configured.filter { !config.bootstrapServers.contains($0) }
         // The quorum that it began has gone on.
         if summary.endIndex == .zero { summary = LogSummary(voters: .empty, version: .staticVoters) }
       }

@@ -126,7 +126,11 @@ struct BrokerEventLog: BrokerEvents {
       self.log.info("replica moved", metadata: ["partition": "\(partition)", "directory": "\(directory)"])
     case .rewriting(let partition, let byteCount, let total):
       self.log.info("compaction or compression in progress", metadata: ["partition": "\(partition)", "bytes": "\(byteCount) of \(total)"])
-    case .rewritingFailed(let partition, let cause):
+    case .rewritingFailed(let partition, let cause, retryAfter: let delay?):
+      self.log.error(
+        "log compaction or compression failed; retrying in \(delay.components.seconds) s",
+        metadata: ["partition": "\(partition)", "reason": "\(cause)"])
+    case .rewritingFailed(let partition, let cause, retryAfter: nil):
       self.log.error(
         "log compaction and compression disabled until restart", metadata: ["partition": "\(partition)", "reason": "\(cause)"])
     case .damageFound(let partition, let damages):
@@ -261,6 +265,7 @@ struct BrokerEventLog: BrokerEvents {
       self.log.info("\(event)")
     case .partitionChanged(let partition, let change): self.log.debug("\(partition): \(PartitionLogText.message(change))")
     case .quorum(.conflict(let conflict)): self.log.warning("\(conflict.explanation)")
+    case .quorum(.voterNotCounted(let voter)): self.log.warning("\(QuorumLogText.message(.voterNotCounted(voter)))")
     case .quorum(.resigned(_, .unreachable(let voter))):
       self.log.warning("the active controller hands over: voter \(voter) cannot connect to it")
     case .quorum(let trace): self.log.debug("quorum: \(QuorumLogText.message(trace))")

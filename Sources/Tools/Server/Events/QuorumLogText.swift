@@ -27,6 +27,7 @@ enum QuorumLogText {
       "truncating the metadata log to offset \(offset): the leader's epoch \(end.term) ends at offset \(end.index)"
     case .votersChanged(let voters, let offset): "voters changed to \(voters) at offset \(offset)"
     case .progressWentBack(let replica, let old, let new): "the fetch offset of node \(replica) moved back from \(old) to \(new)"
+    case .voterNotCounted(let voter): "voter \(voter) does not count for the quorum: give it the same controller.quorum.voters as this node"
     case .snapshotDownloadBegan(let end): "fetching the snapshot at \(Self.describe(end))"
     case .snapshotDownloadAbandoned(let end, let cause): "stopped fetching the snapshot at \(Self.describe(end)): \(Self.describe(cause))"
     case .snapshotRefused(let end, let cause): "rejected the snapshot at \(Self.describe(end)): \(Self.describe(cause))"
@@ -100,6 +101,7 @@ enum QuorumLogText {
     case .logIsBehind(let end): "the candidate's log is behind the local log (\(Self.describe(end)))"
     case .isLeading: "this node is the leader"
     case .candidateIsUnreachable: "this node cannot connect to the candidate"
+    case .otherStaticVoters: "the candidate has other controller.quorum.voters"
     case .isNewcomer(let voters): "this node started with an empty disk and must first compare logs with voters \(voters)"
     }
   }

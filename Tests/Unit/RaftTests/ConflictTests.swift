@@ -98,8 +98,9 @@ struct ConflictTests {
     ([[1, 2, 3], [1, 2, 3, 4, 5]] as [[Int32]]).allSatisfy { voters in
       var replica = Self.staticReplica(HardState(isNewcomer: true), mutants)
       replica.ask(.vote(Replica.vote(3, 4, log: (3, 9), isPreVote: true)))
+      // Its search for a leader.
+      replica.calls.removeAll()
       guard replica.ask(.beginQuorum(Replica.begin(2, 4)))?.status.error == .brokerNotAvailable else { return false }
-      replica.sync()
       var fetched = FetchAnswer<EntryRun>(highWatermark: .zero, logStart: .zero, content: .entries(Replica.run(0, 2, term: 4)))
       fetched.staticVoters = voters.map { NodeID($0) }
       replica.reply(from: 2, .fetch, QuorumStatus(term: Term(4), leader: NodeID(2)), .fetch(fetched))

@@ -7,7 +7,9 @@ from confluent_kafka import Producer
 
 import single_requests as requests
 from changing_cluster import HOUR_MS, SMALL_SEGMENTS, happens_within
+from compacted_backups import store_settings
 from single_requests import TOPIC
+from test_changed_tiering import alter
 from test_fresh_damage import flip
 from test_size_limits import described
 
@@ -155,6 +157,23 @@ def test_a_record_that_is_dated_ahead_does_not_let_old_values_displace_a_key(bro
         cluster.close_segment()
     assert not happens_within(2, lambda: described(cluster)["startOffset"] > 0)
     assert len(cluster.log_bytes(1)) > 60_000
+
+
+def test_a_formerly_tiered_log_on_a_broker_without_a_store_has_the_same_limit(brokers, tmp_path):
+    cluster = brokers(2, store_settings(tmp_path / "store"))
+    cluster.stop(1)
+    for key in store_settings(""):
+        del cluster.nodes[1].settings[key]
+    cluster.nodes[1].settings["log.cleaner.backoff.ms"] = HOUR_MS
+    cluster.restart(1)
+    cluster.create_topic([1, 2], SMALL_SEGMENTS | {"retention.ms": -1, "remote.storage.enable": "true"}, records=[])
+    alter(cluster, {"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"})
+    cluster.wait_for_heartbeats()
+    alter(cluster, COMPACTED | {"remote.log.delete.on.disable": "false", "retention.bytes": 30_000})
+    cluster.write(["only:value"])
+    for _ in range(20):
+        cluster.close_segment()
+    assert not happens_within(12, lambda: int(cluster.segments(1)[0].stem) > 0)
 
 
 def test_values_that_the_compaction_lag_keeps_do_count(brokers):

@@ -193,7 +193,9 @@ public struct TieringMachine: Sendable {
     self.unconfirmedStart = nil
     if case .leader(let epoch) = log.role {
       if log.config.backup == nil {
-        let end: Offset = log.retentionEnd(self.manifest)
+        var end: Offset = log.retentionEnd(self.manifest)
+        // Its local records expire by `CompactedSizeLimit`.
+        if log.config.compaction != nil { end = min(end, log.lineage.localStart) }
         let start: Offset = expiry.confirm(upTo: end, logStart: log.lineage.start, confirmedAt: log.configConfirmedAt, now: now)
         Self.advanceStart(of: &log, to: start, &effects)
         self.expiry = expiry

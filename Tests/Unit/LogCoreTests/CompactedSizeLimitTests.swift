@@ -26,7 +26,7 @@ struct CompactedSizeLimitTests {
     #expect(self.limit(rule) == 100 && self.limit(rule, ages: [49, 0]) == 100)
     for ages: [Int64] in [[50, 0], [10, 50], [-1, 0], [10, -900]] { #expect(self.limit(rule, ages: ages) == 280) }
     #expect(self.limit(rule, ages: [0, 0], lag: 0) == 280)
-    #expect(self.limit(rule, ages: [10, 50], committed: 29) == 100)
+    #expect(self.limit(rule, ages: [10, 50], committed: 20) == 100 && self.limit(rule, ages: [10, 50], committed: 21) == 280)
   }
 
   @Test func theLimitWaitsForARoundThatCoversTheFormerLeadersRecords() {

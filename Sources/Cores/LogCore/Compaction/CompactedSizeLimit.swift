@@ -29,7 +29,7 @@ public struct CompactedSizeLimit: Hashable, Sendable {
   /// The size above which the oldest segments go; nil while the limit waits.
   ///
   /// Dirty segments count only while `min.compaction.lag.ms` asks to keep every one of them. Any other delay is a fault: a late cleaner, a
-  /// transaction that stays open, or a segment that is dated ahead.
+  /// transaction that stays open, a follower that is down, or a segment that is dated ahead.
   ///
   /// - Parameter segments: all segments in order, the active one last.
   public func sizeLimit(
@@ -37,12 +37,13 @@ public struct CompactedSizeLimit: Hashable, Sendable {
   ) -> Int64? {
     let start: Offset = CompactionRule.firstDirtyOffset(segments, compactedEnd: compactedEnd)
     let dirty: ArraySlice<SegmentSummary> = segments[(segments.lastIndex { $0.baseOffset <= start } ?? 0)...]
-    let closed: [SegmentSummary] = zip(dirty, dirty.dropFirst()).filter { $1.baseOffset <= highWatermark }.map(\.0)
-    let isLate: Bool = closed.contains {
+    let isLate: Bool = dirty.dropLast().filter { $0.baseOffset < highWatermark }.contains {
       minLag <= .zero || $0.largestTimestamp > now || now.rawValue - $0.largestTimestamp.rawValue >= minLag.wholeMilliseconds
     }
     // If what this epoch has to keep is too much already, no round would help.
-    if self.awaitsRound { return !isLate && Self.byteCount(closed.filter { $0.baseOffset >= self.end }) > limit ? limit : nil }
+    let own: [SegmentSummary] =
+      zip(dirty, dirty.dropFirst()).filter { $0.baseOffset >= self.end && $1.baseOffset <= highWatermark }.map(\.0)
+    if self.awaitsRound { return !isLate && Self.byteCount(own) > limit ? limit : nil }
     return limit + min(self.tombstoneByteCount + (isLate ? Self.byteCount(dirty) : 0), Int64.max - limit)
   }
 

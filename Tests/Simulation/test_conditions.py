@@ -215,6 +215,8 @@ REGRESSIONS = [
     (9382581, "--nodes 3 --seconds 75 --faults all --load varied --conditions changes,racks,share-groups"),
     # A disk error interrupted a follower that restarted at its leader's log start offset. It came back empty at its own.
     (9382223, "--nodes 3 --seconds 75 --faults all --load varied --conditions retention,security,tiered-storage"),
+    # A reassignment completed by a lower minimum before that was stored.
+    (9390893, "--nodes 3 --seconds 36 --roles separate --faults all --load mixed --conditions changes,log-dirs,security,tokens"),
 ]
 # The same for bugs that are not fixed.
 UNFIXED = []

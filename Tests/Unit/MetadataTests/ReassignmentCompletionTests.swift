@@ -49,6 +49,20 @@ import Testing
     }
   #endif
 
+  @Test func noCopyIsDroppedBeforeALowerMinimumIsStored() throws {
+    var harness = try self.cluster()
+    let id = try harness.createTopic("t", [1, 2, 3], minInSync: 3)
+    try harness.run(AlterPartitionReassignments([.init("t", PartitionID(0), nodes(1, 2, 4))]))
+    try harness.fence(2)
+    try harness.fence(3)
+    #expect(try harness.alter(id, [1, 4]) == .none)
+    #expect(harness.image.partition(id)?.eligibleLeaderReplicas.isEmpty == false)
+    try harness.run(IncrementalAlterConfigs([.init(.topic("t"), [.init("min.insync.replicas", .set, "2")])]))
+    #expect(harness.image.partition(id)?.eligibleLeaderReplicas == [] && harness.machine.index.reassigning == [id])
+    try self.runUpkeep(&harness)
+    #expect(harness.image.partition(id)?.assignedReplicas == nodes(1, 2, 4))
+  }
+
   @Test func aLowerMinimumCompletesIt() throws {
     var harness = try self.cluster()
     let id = try harness.createTopic("t", [1, 2, 3], minInSync: 3)

@@ -151,6 +151,8 @@ struct PartitionPlan {
   /// - Parameter elected: a leader that this change has elected. A later change moves it, if it is to be removed.
   private mutating func completesReassignment(keeping elected: NodeID = .none) -> Bool {
     if !self.isReassigning || self.removingReplicas.contains(elected) { return false }
+    // Its record comes before the config's, which a failover can still lose. `CompleteReassignments` follows.
+    if self.reason == .minInSyncReplicasChanged { return false }
     let target = self.assignedReplicas.filter { !self.removingReplicas.contains($0) }
     let inSync = self.inSyncReplicas.filter { !self.removingReplicas.contains($0) }
     // Nobody has asked for a repair, so it must not cost a copy. Without the ELR, an operator's move waits as in Kafka.

@@ -89,14 +89,30 @@ def test_a_voter_without_its_log_elects_no_outdated_controller(start_three, dyna
     expect_records(cluster, OLD + NEW)
 
 
+def use_bootstrap_servers(node):
+    voters = node.settings.pop("controller.quorum.voters").split(",")
+    node.settings["controller.quorum.bootstrap.servers"] = ",".join(voter.split("@")[1] for voter in voters)
+
+
+def test_a_static_voter_without_its_list_does_not_count(start_three):
+    """It could not ask the others whether they have replaced the leader, whatever list it remembers."""
+    cluster = start_three(dynamic=False)
+    create_and_write(cluster, [1, 2, 3])
+    number = next(each for each in cluster.nodes if each != cluster.controller())
+    node = cluster.nodes[number]
+    assert node.stop() == 0
+    use_bootstrap_servers(node)
+    node.start()
+    cluster.wait_until(lambda: any(f"voter {number} does not count" in each.log_text() for each in cluster.nodes.values()), "a warning")
+
+
 def test_a_new_controller_with_bootstrap_servers_elects_no_outdated_static_voter(start_three):
     cluster = start_three(dynamic=False)
     current, behind, emptied = leave_one_voter_behind(cluster)
     new = cluster.nodes[emptied]
     shutil.rmtree(new.data)
     new.arguments = ["--cluster-id", cluster.nodes[current].cluster]
-    voters = new.settings.pop("controller.quorum.voters").split(",")
-    new.settings["controller.quorum.bootstrap.servers"] = ",".join(voter.split("@")[1] for voter in voters)
+    use_bootstrap_servers(new)
     new.spawn()
     elections = cluster.nodes[behind].log_text().count(ELECTED)
     cluster.nodes[behind].resume()

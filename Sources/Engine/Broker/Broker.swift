@@ -178,7 +178,7 @@ public final class Broker: RequestHandler {
     // The start waits for as long as it takes; whoever looks should know for what.
     let patience = self.environment.schedule(after: .seconds(5)) {
       if let hint = self.missingVotersHint { self.node.events.record(.configWarning(hint)) }
-      let isNewcomer = self.controller.quorum.machine.hardState.isNewcomer
+      let isNewcomer = self.controller.quorum.machine.hardState.isNewcomer && self.controller.quorum.machine.config.isController
       self.node.events.record(.waitingForQuorum(node: self.config.nodeID, isNewcomer: isNewcomer))
       if let cause = self.controller.quorum.movedVotersExplanation { self.node.events.record(.configWarning(cause)) }
     }

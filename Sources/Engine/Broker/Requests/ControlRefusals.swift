@@ -38,6 +38,8 @@ final class ControlRefusals: Sendable {
       return true
     // A leader cannot know what the controller has decided meanwhile, nor whose disk is full.
     case .invalidUpdateVersion, .ineligibleReplica, .newLeaderElected, .unknownTopicId: return key == ApiKey.alterPartition.rawValue
+    // A voter with an empty disk has yet to fetch from this leader.
+    case .brokerNotAvailable: return key == ApiKey.beginQuorumEpoch.rawValue
     default: return false
     }
   }

@@ -13,7 +13,7 @@ extension RaftDriver {
     switch request {
     case .vote(let vote):
       var request: Wire.VoteRequest = Wire.VoteRequest(vote)
-      request.staticVoters = self.staticVoterIDs
+      request.staticVoters = self.staticVoterIDs ?? []
       peer.call(request, timeout: timeout) {
         self.receive($0, id, peer) { response, _ throws(QuorumMessageError) in try response.decoded() }
       }
@@ -27,7 +27,7 @@ extension RaftDriver {
       }
     case .fetch(let fetch):
       var request: Wire.FetchRequest = Wire.FetchRequest(fetch)
-      request.staticVoters = self.stateFile.staticVoters == [] ? [NodeID.none.rawValue] : self.staticVoterIDs
+      request.staticVoters = self.staticVoterIDs == [] ? [NodeID.none.rawValue] : self.staticVoterIDs ?? []
       // The leader may let it wait on top of the time that any answer may take.
       peer.call(request, timeout: timeout + fetch.waitMax) {
         self.receive($0, id, peer) { response, keep throws(QuorumMessageError) in try response.decoded { keep(.batches($0)) } }

@@ -59,7 +59,7 @@ extension RaftDriver {
     let (config, voters) = (machine.config, machine.log.voters)
     let stored: [Address] = voters.voters.compactMap { $0.address(at: config.listener) }
     let own: Address? = voters[config.local.node]?.address(at: config.listener)
-    let hasMoved: Bool = own != nil && own != config.voter.address(at: config.listener)
+    let hasMoved: Bool = config.isController && own != nil && own != config.voter.address(at: config.listener)
     let areOthersElsewhere: Bool =
       own == nil && !config.bootstrapServers.isEmpty && !config.bootstrapServers.contains { stored.contains($0) }
     guard hasMoved || areOthersElsewhere else { return nil }

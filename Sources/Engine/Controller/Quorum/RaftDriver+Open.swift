@@ -88,7 +88,8 @@ extension RaftDriver {
         hasLostRecords
         || summary.endIndex == .zero && summary.version < .dynamicVoters && voters.voters.count > 1 && voters.contains(config.local)
       var file: QuorumStateFile = QuorumStateFile(disk: store.disk, directory: directory)
-      file.staticVoters = summary.staticVoters(below: committed.read()?.index ?? .zero)
+      let staticVoters: [NodeID]? = summary.staticVoters(below: committed.read()?.index ?? .zero)
+      file.staticVoters = staticVoters
       var isNewVoter: Bool = false
       if summary.endIndex > .zero {
         // Unless the log has made the quorum dynamic, a founder takes over a static one.
@@ -106,7 +107,7 @@ extension RaftDriver {
         config: config, hardState: state, log: summary, seed: seed, now: environment.now(), mutants: mutants)
       let driver = RaftDriver(
         machine: machine, log: log, snapshots: snapshots, environment: environment, history: history, listener: listener,
-        stateFile: file)
+        stateFile: file, staticVoters: staticVoters)
       return (driver, report)
     } catch {
       throw error as? MetadataLogError ?? MetadataLogError("\(error)")

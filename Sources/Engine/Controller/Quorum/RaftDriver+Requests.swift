@@ -9,7 +9,7 @@ import Wire
 extension RaftDriver {
   public func serve(_ request: Wire.VoteRequest, _ answer: @escaping @Sendable (VoteResponse) -> Void) {
     do throws(QuorumMessageError) {
-      self.receive(.vote(try request.decoded())) { [voters = self.staticVoterIDs] reply, _ in
+      self.receive(.vote(try request.decoded())) { [voters = self.staticVoterIDs ?? []] reply, _ in
         var response: VoteResponse = VoteResponse(reply)
         if reply.reverseVote != nil { response.staticVoters = voters }
         answer(response)
@@ -32,7 +32,7 @@ extension RaftDriver {
   /// A fetch of the metadata log (`concernsMetadataLog`).
   public func serve(_ request: Wire.FetchRequest, version: Int16, _ answer: @escaping @Sendable (FetchResponse) -> Void) {
     do throws(QuorumMessageError) {
-      self.receive(.fetch(try request.decoded(version: version))) { [voters = self.staticVoterIDs] reply, bytes in
+      self.receive(.fetch(try request.decoded(version: version))) { [voters = self.staticVoterIDs ?? []] reply, bytes in
         var response: FetchResponse = FetchResponse(reply, records: bytes)
         if case .fetch = reply.body { response.staticVoters = voters }
         answer(response)

@@ -98,8 +98,8 @@ public final class RaftDriver: Sendable {
 
   let environment: any Environment
   let stateFile: QuorumStateFile
-  /// Told to other nodes, whose configuration may name other voters.
-  let staticVoterIDs: [Int32]
+  /// Told to other nodes, whose configuration may name other voters. These are the machine's: the state file may remember former ones.
+  let staticVoterIDs: [Int32]?
   let snapshots: SnapshotFiles
   let config: RaftConfig
   /// Nil: what snapshots replace goes at once.
@@ -111,7 +111,7 @@ public final class RaftDriver: Sendable {
 
   init(
     machine: RaftMachine, log: PartitionLog, snapshots: SnapshotFiles, environment: any Environment,
-    history: MetadataHistory?, listener: any QuorumListener, stateFile: QuorumStateFile
+    history: MetadataHistory?, listener: any QuorumListener, stateFile: QuorumStateFile, staticVoters: [NodeID]?
   ) {
     self.environment = environment
     self.config = machine.config
@@ -119,7 +119,7 @@ public final class RaftDriver: Sendable {
     self.clientID = "node-\(machine.config.local.node)"
     self.listener = listener
     self.snapshots = snapshots
-    self.staticVoterIDs = stateFile.staticVoters?.map(\.rawValue) ?? []
+    self.staticVoterIDs = staticVoters?.map(\.rawValue)
     self.stateFile = QuorumStateFile(
       disk: environment.disk, directory: log.directory, isSynced: !environment.makes(.leavesQuorumStateUnsynced),
       staticVoters: stateFile.staticVoters, votersBeforeJoining: stateFile.votersBeforeJoining)

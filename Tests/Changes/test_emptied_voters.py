@@ -104,6 +104,7 @@ def test_a_static_voter_without_its_list_does_not_count(start_three):
     use_bootstrap_servers(node)
     node.start()
     cluster.wait_until(lambda: any(f"voter {number} does not count" in each.log_text() for each in cluster.nodes.values()), "a warning")
+    assert cluster.apus("cluster", "features", "--upgrade", "kraft.version=1", check=False).returncode != 0
 
 
 def test_a_new_controller_with_bootstrap_servers_elects_no_outdated_static_voter(start_three):

@@ -118,7 +118,13 @@ public struct AlterConfigs: RetriableRequest {
     on state: ControllerMachine, nextOffset: Offset, applied: [RequestReceipt.Item]
   ) throws(ApiError) -> Decision<[AlterConfigsResult]> {
     try decideResources(self.resources.map { ($0.resource, $0.configs) }, state, applied: Set(applied), validateOnly: self.validateOnly) {
-      (resource, configs, _) throws(ApiError) in try Resource(resource, configs).values()
+      (resource, configs, current) throws(ApiError) in
+      var values: ConfigValues = try Resource(resource, configs).values()
+      // A client that replaces all configs does not know these, and the restored records depend on them.
+      for name in [Keys.topic.remoteRestoreSource.name, Keys.topic.remoteRestorePartitions.name] where values[name] == nil {
+        if resource.kind == .topic, TopicConfig.usesTieredStorage(values) { values[name] = current[name] }
+      }
+      return values
     }
   }
 }

@@ -96,8 +96,8 @@ public struct ControllerUpkeep: Sendable {
   /// Schedules the next round of growth if the change may allow one, and the first check of new delegation tokens.
   public mutating func changed(_ delta: MetadataDelta, on state: ControllerMachine, now: Instant) {
     self.leaderReturn.changed(delta)
-    // A reassignment may have waited for its target to be reachable. The periodic check finds those beyond the first slice.
-    if !delta.changedBrokers.isEmpty, let due = self.targetsAt {
+    // A reassignment may have waited for a lower minimum or a reachable target. The periodic check finds those beyond the first slice.
+    if !delta.changedBrokers.isEmpty || !delta.changedConfigs.isEmpty, let due = self.targetsAt {
       let first: [TopicIDPartition] = Array(state.index.reassigning.prefix(state.settings.sliceSize))
       if !first.isEmpty, !CompleteReassignments.records(for: first, on: state).isEmpty { self.targetsAt = min(due, now) }
     }

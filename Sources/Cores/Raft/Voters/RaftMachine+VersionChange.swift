@@ -18,7 +18,9 @@ extension RaftMachine {
     if version == self.log.version { return self.answer(request) }
     if !self.termIsEstablished { return refuse(.requestTimedOut, .termIsNotEstablished) }
     if !self.config.versions.contains(version) { return refuse(.invalidUpdateVersion, .versionNotSupported) }
-    guard self.isVoter, self.config.local.directory != .zero, self.leading.voters.allSatisfy({ $0.directory != .zero }) else {
+    // A voter that does not count may have another directory by now.
+    let areKnown: Bool = self.leading.voters.allSatisfy { $0.directory != .zero && !$0.hasOtherStaticVoters }
+    guard self.isVoter, self.config.local.directory != .zero, areKnown else {
       return refuse(.invalidUpdateVersion, .voterIsUnknown)
     }
     var calls: [CallID] = []

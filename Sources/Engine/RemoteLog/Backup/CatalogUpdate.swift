@@ -133,9 +133,16 @@ extension RemoteCatalogObject {
     self.members.map { BucketMember(node: NodeID($0.brokerId), incarnationID: $0.incarnationId, places: $0.places) }
   }
 
+  /// A source may itself have been restored, and then stands for its own source's objects too.
   fileprivate var restoreSources: Set<KafkaUUID> {
-    let configs: [Config] = self.topics.filter { !$0.isLost }.flatMap { $0.configs }
-    return Set(configs.filter { $0.name == "remote.restore.source" }.compactMap { try? RemoteFormat.parse(source: $0.value).topic })
+    var (sources, readers): (Set<KafkaUUID>, [Topic]) = ([], self.topics.filter { !$0.isLost })
+    while !readers.isEmpty {
+      let configs: [Config] = readers.flatMap { $0.configs }.filter { $0.name == "remote.restore.source" }
+      let found: Set<KafkaUUID> = Set(configs.compactMap { try? RemoteFormat.parse(source: $0.value).topic }).subtracting(sources)
+      sources.formUnion(found)
+      readers = self.topics.filter { found.contains($0.topicId) }
+    }
+    return sources
   }
 
   /// For a catalog that is written anew: lists the topics of these keys that it lacks.

@@ -132,7 +132,7 @@ enum QuorumLogText {
     case .notCommittedInTime: "the change was not committed before the timeout"
     case .versionIsLower: "kraft.version cannot be downgraded"
     case .duplicateNodeID: "another running process has the same node.id"
-    case .voterIsUnknown: "a voter has not fetched yet, so its directory ID is unknown"
+    case .voterIsUnknown: "a voter has not fetched yet or has other controller.quorum.voters, so its directory ID is unknown"
     case .shuttingDown: "this node is shutting down"
     }
   }

@@ -67,6 +67,7 @@ extension ControllerDriver {
         }
       case .giveUpTargets(let request): self.decide(request, &state, &aftermath) { _ in }
       case .complete(let request): self.decide(request, &state, &aftermath) { _ in }
+      case .clearSuspects(let request): self.decide(request, &state, &aftermath) { _ in }
       case .grow(let request): self.decide(request, &state, &aftermath) { _ in }
       case .removeExpiredTokens:
         self.decide(RemoveExpiredTokens(now: self.clocks.deletionTime(in: self.image)), &state, &aftermath) { result in

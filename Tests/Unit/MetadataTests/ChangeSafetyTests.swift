@@ -18,6 +18,7 @@ struct ChangeSafetyTests {
     .cutsLongerSuspect: Self.prefersASuspectThatHasMore, .downgradeForgetsHolders: Self.keepsTheELRWhileItProtectsRecords,
     .dropsLapsedTarget: ReassignmentSafetyTests.keepsATargetThatHasLeftTheISR,
     .recoveryRanksByEpoch: RecoveredMetadataTests.electsTheCommittedBranch,
+    .forgetsHoldersBeforeMinimum: MinimumChangeTests.keepsHoldersUntilTheMinimumIsStored,
   ]
 
   @Test(arguments: ControllerMutant.allCases.filter { Self.promises[$0] != nil }) func promiseHolds(mutant: ControllerMutant) throws {

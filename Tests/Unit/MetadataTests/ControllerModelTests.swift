@@ -114,6 +114,7 @@ extension ClusterWorld {
       case .balance(let request): self.run(request)
       case .giveUpTargets(let request): self.run(request)
       case .complete(let request): self.run(request)
+      case .clearSuspects(let request): self.run(request)
       case .grow(let request): self.grow(request)
       case .removeExpiredTokens: self.run(RemoveExpiredTokens(now: .none))
       case .ask(let questions): for question in questions { self.ask(question, isForced: false) }

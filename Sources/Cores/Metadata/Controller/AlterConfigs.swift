@@ -202,40 +202,6 @@ private func keepingUsedSchemaIDs(_ proposed: ConfigValues, _ current: ConfigVal
   return kept
 }
 
-/// The partitions whose ELR must change with `min.insync.replicas` (KIP-966): where the ISR is no longer too small, records are committed
-/// that the replicas of the ELR do not have. The same holds for `min.insync.racks`.
-private struct MinInSyncReplicasChange {
-  private static let name = ControllerConfig.minInSyncReplicas
-  /// The new configs, by topic.
-  private var topics: [String: ConfigValues] = [:]
-  private var cluster: ConfigValues?
-
-  mutating func note(_ resource: ConfigResource, _ current: ConfigValues, _ proposed: ConfigValues) {
-    if [Self.name, RackRules.minimumKey].allSatisfy({ current[$0] == proposed[$0] }) { return }
-    if resource.kind == .topic { self.topics[resource.name] = proposed }
-    if resource == .defaultBroker { self.cluster = proposed }
-  }
-
-  func candidates(on state: ControllerMachine) -> [PartitionSet] {
-    self.topics.isEmpty && self.cluster == nil ? [] : [state.index.partitionsWithEligible]
-  }
-
-  func records(for partitions: [TopicIDPartition], on state: ControllerMachine) -> [MetadataChange] {
-    var planner = PartitionPlanner(state)
-    planner.minOverride = { topic in
-      var layers = state.layers
-      if let cluster = self.cluster { layers.dynamicDefault = cluster }
-      let own = self.topics[topic.name] ?? state.image.configs(of: .topic(topic.name))
-      let racks = RackRules.minimum(own[RackRules.minimumKey] ?? layers.dynamicDefault[RackRules.minimumKey])
-      return (max(1, (own[Self.name] ?? layers.value(Self.name)).flatMap { Int(trimmed($0)) } ?? 1), racks)
-    }
-    return partitions.compactMap { id in
-      guard let topic = state.image.topic(id.topicID), self.cluster != nil || self.topics[topic.name] != nil else { return nil }
-      return planner.plan(id, .minInSyncReplicasChanged)?.change().map { .partitionChange(id, $0) }
-    }
-  }
-}
-
 private func validateExists(_ resource: ConfigResource, _ image: MetadataImage) throws(ApiError) {
   if resource.kind == .topic, image.topicID(resource.name) == nil {
     throw ApiError(.unknownTopicOrPartition, "Topic '\(resource.name)' does not exist.")

@@ -22,6 +22,8 @@ public struct ControllerMachine: Sendable {
   private var shutdownOffsets: [NodeID: Offset] = [:]
   /// No config or new partition comes after this offset.
   public private(set) var configOffset: Offset
+  /// Of the last change of `min.insync.replicas` or `min.insync.racks` that was replayed.
+  private(set) var minimumOffset: Offset = .unknown
   private(set) var deletedTopics: DeletedTopicNames
   /// The floating addresses of unregistered brokers that an heir held, by owner. The heir's command may still be moving one.
   private(set) var orphanedAddresses: [NodeID: AddressPlacement] = [:]
@@ -95,7 +97,10 @@ public struct ControllerMachine: Sendable {
       if let isFenced = change.isFenced { self.noteFencing(change.nodeID, change.epoch, isFenced, offset) }
     case .fenceBroker(let id, let epoch): self.noteFencing(id, epoch, true, offset)
     case .unfenceBroker(let id, let epoch): self.noteFencing(id, epoch, false, offset)
-    case .config, .partition, .featureLevel: self.configOffset = offset
+    case .config(_, let name, _):
+      self.configOffset = offset
+      if MinInSyncReplicasChange.keys.contains(name) { self.minimumOffset = offset }
+    case .partition, .featureLevel: self.configOffset = offset
     case .topic, .partitionChange, .removeTopic, .producerIDs, .clearEligibleLeaderReplicas,
       .registerController, .unregisterController, .mirror, .bucket, .receipt, .leaderRestriction, .security, .kafka, .noOp:
       break

@@ -63,6 +63,7 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case recreatesUnseenTopic
   case dropsLapsedTarget
   case recoveryRanksByEpoch
+  case forgetsHoldersBeforeMinimum
 }
 
 /// Whether this build makes the mistake.

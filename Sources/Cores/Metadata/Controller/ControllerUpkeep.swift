@@ -11,6 +11,7 @@ public struct ControllerUpkeep: Sendable {
     case balance(BalanceLeaders)
     case giveUpTargets(GiveUpReassignmentTargets)
     case complete(CompleteReassignments)
+    case clearSuspects(ClearOutdatedSuspects)
     case grow(GrowInternalTopics)
     /// Decide `RemoveExpiredTokens`, which needs the wall clock.
     case removeExpiredTokens
@@ -51,6 +52,9 @@ public struct ControllerUpkeep: Sendable {
   /// Soon after the last round the first comes again: a replica that is there and did not answer in time will, or something has changed.
   private var mustAskAgain = false
   private var targetsAt: Instant?
+  private var suspectsAt: Instant?
+  /// The last `ControllerMachine.minimumOffset` that was seen.
+  private var minimumOffset: Offset = .unknown
   private var growthAt: Instant?
   /// Nil while there are no delegation tokens.
   private var tokensAt: Instant?
@@ -68,7 +72,7 @@ public struct ControllerUpkeep: Sendable {
   public init(_ settings: Settings = Settings()) { self.settings = settings }
 
   public var nextDeadline: Instant? {
-    [self.balanceAt, self.uncleanAt, self.targetsAt, self.growthAt, self.tokensAt].compactMap { $0 }.min()
+    [self.balanceAt, self.uncleanAt, self.targetsAt, self.suspectsAt, self.growthAt, self.tokensAt].compactMap { $0 }.min()
   }
 
   public mutating func activate(now: Instant) {
@@ -77,13 +81,13 @@ public struct ControllerUpkeep: Sendable {
     (self.askedUpTo, self.mustAskAgain) = (nil, false)
     // A partition without a leader does not wait for the interval once there is a controller.
     self.uncleanAt = now
-    (self.growthAt, self.tokensAt) = (now, now)
+    (self.suspectsAt, self.growthAt, self.tokensAt) = (now, now, now)
     self.targetsAt = now + self.targetCheckInterval
   }
 
   public mutating func deactivate() {
     (self.balanceAt, self.uncleanAt, self.targetsAt, self.growthAt, self.tokensAt) = (nil, nil, nil, nil, nil)
-    (self.goneSince, self.targetCheck) = ([:], nil)
+    (self.goneSince, self.targetCheck, self.suspectsAt) = ([:], nil, nil)
   }
 
   /// A partition lost its last leader, or a topic now allows an unclean election: no use in waiting.
@@ -96,8 +100,13 @@ public struct ControllerUpkeep: Sendable {
   /// Schedules the next round of growth if the change may allow one, and the first check of new delegation tokens.
   public mutating func changed(_ delta: MetadataDelta, on state: ControllerMachine, now: Instant) {
     self.leaderReturn.changed(delta)
-    // A reassignment may have waited for a lower minimum or a reachable target. The periodic check finds those beyond the first slice.
-    if !delta.changedBrokers.isEmpty || !delta.changedConfigs.isEmpty, let due = self.targetsAt {
+    if state.minimumOffset != self.minimumOffset, let due = self.targetsAt {
+      (self.minimumOffset, self.suspectsAt) = (state.minimumOffset, now)
+      // A reassignment may have waited for a lower minimum.
+      if !state.index.reassigning.isEmpty { (self.targetCheck, self.targetsAt) = (nil, min(due, now)) }
+    }
+    // A reassignment may have waited for its target to be reachable. The periodic check finds those beyond the first slice.
+    if !delta.changedBrokers.isEmpty, let due = self.targetsAt {
       let first: [TopicIDPartition] = Array(state.index.reassigning.prefix(state.settings.sliceSize))
       if !first.isEmpty, !CompleteReassignments.records(for: first, on: state).isEmpty { self.targetsAt = min(due, now) }
     }
@@ -152,6 +161,7 @@ public struct ControllerUpkeep: Sendable {
       if !questions.isEmpty { tasks.append(.ask(questions)) }
     }
     if let due = self.targetsAt, due <= now { tasks += self.checkTargets(visitsMax, state, now) }
+    if self.suspectsAt.take() != nil, !state.index.ledWithSuspects.isEmpty { tasks.append(.clearSuspects(ClearOutdatedSuspects())) }
     if let due = self.growthAt, due <= now {
       self.growthAt = nil
       if !state.growingTopics.isEmpty { tasks.append(.grow(GrowInternalTopics())) }

@@ -41,6 +41,11 @@ struct PartitionChangeCheck {
     // An operator who unregisters a broker gives up its copy.
     case .reassignmentCompleted:
       self.requireMinimum(of: holders.filter { self.image.broker($0) != nil }, upTo: self.change.after.assignedReplicas.count)
+    case .minInSyncReplicasChanged where self.before.inSyncReplicas.count < min(self.minimum, self.before.assignedReplicas.count):
+      let (former, after): ([NodeID], PartitionImage) = (self.before.eligibleLeaderReplicas, self.change.after)
+      if !former.allSatisfy((after.eligibleLeaderReplicas + after.suspectReplicas).contains) {
+        self.fail("forgot \(former) while min.insync.replicas is still \(self.minimum)")
+      }
     // The simulated operators ask for an unclean election only where the topic allows none.
     case .uncleanElection where allowsUnclean:
       let (leader, former): (NodeID, [NodeID]) =

@@ -151,8 +151,6 @@ struct PartitionPlan {
   /// - Parameter elected: a leader that this change has elected. A later change moves it, if it is to be removed.
   private mutating func completesReassignment(keeping elected: NodeID = .none) -> Bool {
     if !self.isReassigning || self.removingReplicas.contains(elected) { return false }
-    // Its record comes before the config's, which a failover can still lose. `CompleteReassignments` follows.
-    if self.reason == .minInSyncReplicasChanged { return false }
     let target = self.assignedReplicas.filter { !self.removingReplicas.contains($0) }
     let inSync = self.inSyncReplicas.filter { !self.removingReplicas.contains($0) }
     // Nobody has asked for a repair, so it must not cost a copy. Without the ELR, an operator's move waits as in Kafka.
@@ -220,12 +218,12 @@ struct PartitionPlan {
     }
   }
 
-  /// No more is asked for than there are replicas, as at the leader.
-  private var effectiveMin: Int { min(self.minInSyncReplicas, self.assignedReplicas.count) }
-
   /// Whether a leader commits records with the planned ISR.
-  var canCommit: Bool {
-    self.inSyncReplicas.count >= self.effectiveMin && (self.racks.isMet(by: self.inSyncReplicas) || self.isMutated(.eligibleIgnoresRacks))
+  var canCommit: Bool { self.meetsMinimums(self.inSyncReplicas, of: self.assignedReplicas) }
+
+  /// No more is asked for than there are replicas, as at the leader.
+  private func meetsMinimums(_ inSync: [NodeID], of replicas: [NodeID]) -> Bool {
+    inSync.count >= min(self.minInSyncReplicas, replicas.count) && (self.racks.isMet(by: inSync) || self.isMutated(.eligibleIgnoresRacks))
   }
 
   /// After the election. Without a leader the one who led last is remembered, with a leader it is no longer of interest.
@@ -246,6 +244,12 @@ struct PartitionPlan {
 
   private mutating func planSuspects() {
     self.suspects = self.partition.suspectReplicas
+    // A minimum was lowered, and this change has come before `ClearOutdatedSuspects`.
+    if !self.suspects.isEmpty, self.partition.hasLeader,
+      self.meetsMinimums(self.partition.inSyncReplicas, of: self.partition.assignedReplicas)
+    {
+      self.suspects = []
+    }
     if let node = self.uncleanReplica, !self.suspects.contains(node), self.assignedReplicas.count > 1 || !self.keepsEligible,
       self.partition.inSyncReplicas.contains(node) || self.partition.eligibleLeaderReplicas.contains(node)
     {

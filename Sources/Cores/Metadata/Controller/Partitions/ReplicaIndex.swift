@@ -17,6 +17,7 @@ public struct ReplicaIndex: Sendable, Equatable {
   private(set) var imbalanced: PartitionSet = []
   /// They have an ELR or suspect replicas.
   private(set) var partitionsWithEligible: PartitionSet = []
+  private(set) var ledWithSuspects: PartitionSet = []
   private(set) var partitionsWithLastKnown: PartitionSet = []
   /// Those of `leaderless` that have unconfirmed replicas.
   private(set) var awaitingComparison: PartitionSet = []
@@ -69,6 +70,7 @@ public struct ReplicaIndex: Sendable, Equatable {
     Self.set(id, was.isReassigning, now.isReassigning, in: &self.reassigning)
     Self.set(id, was.isImbalanced, now.isImbalanced, in: &self.imbalanced)
     Self.set(id, was.hasEligible, now.hasEligible, in: &self.partitionsWithEligible)
+    Self.set(id, was.isLedWithSuspects, now.isLedWithSuspects, in: &self.ledWithSuspects)
     Self.set(id, was.hasLastKnown, now.hasLastKnown, in: &self.partitionsWithLastKnown)
     Self.set(id, was.awaitsComparison, now.awaitsComparison, in: &self.awaitingComparison)
   }
@@ -87,6 +89,7 @@ public struct ReplicaIndex: Sendable, Equatable {
     for set in [\Self.leaderless, \.reassigning, \.imbalanced, \.partitionsWithEligible, \.partitionsWithLastKnown, \.awaitingComparison] {
       self[keyPath: set].removeTopic(topic.id)
     }
+    self.ledWithSuspects.removeTopic(topic.id)
   }
 
   private static func set(_ id: TopicIDPartition, _ wasMember: Bool, _ isMember: Bool, in set: inout PartitionSet) {
@@ -102,6 +105,7 @@ public struct ReplicaIndex: Sendable, Equatable {
     var isReassigning: Bool = false
     var isImbalanced: Bool = false
     var hasEligible: Bool = false
+    var isLedWithSuspects: Bool = false
     var hasLastKnown: Bool = false
     var awaitsComparison: Bool = false
 
@@ -112,6 +116,7 @@ public struct ReplicaIndex: Sendable, Equatable {
       self.isImbalanced = partition.hasLeader && !partition.hasPreferredLeader
       if self.isImbalanced, partition.inSyncReplicas.contains(partition.preferredLeader) { self.claimant = partition.preferredLeader }
       self.hasEligible = !partition.eligibleLeaderReplicas.isEmpty || !partition.suspectReplicas.isEmpty
+      self.isLedWithSuspects = partition.hasLeader && !partition.suspectReplicas.isEmpty
       self.hasLastKnown = !partition.lastKnownEligibleLeaderReplicas.isEmpty
       self.awaitsComparison = self.isLeaderless && !(partition.unconfirmedReplicas.isEmpty && partition.awaitedReplicas.isEmpty)
     }

@@ -19,7 +19,7 @@ def roll_back_and_restore(cluster, saved):
     cluster.wait_healthy()
 
 
-@pytest.mark.parametrize("change", ["replaced configs", "second restore"])
+@pytest.mark.parametrize("change", ["replaced configs", "deleted config", "second restore"])
 def test_a_restored_topic_keeps_its_sources(site, tmp_path, change):
     cluster = filled(site("a"))
     cluster.end()
@@ -29,6 +29,8 @@ def test_a_restored_topic_keeps_its_sources(site, tmp_path, change):
     roll_back_and_restore(cluster, first)
     if change == "second restore":
         roll_back_and_restore(cluster, second)
+    elif change == "deleted config":
+        cluster.apus("topic", "config", "wanted", "--delete", "remote.restore.source")
     else:
         request = admin.AlterConfigsRequest[1](resources=[(2, "wanted", [("remote.storage.enable", "true"), ("retention.ms", "-1")])])
         assert requests.call(cluster.nodes[1], request).responses[0].error_code == 0

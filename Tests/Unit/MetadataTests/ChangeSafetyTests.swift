@@ -403,6 +403,13 @@ struct ChangeSafetyTests {
     #expect(cluster.partition.electedLogStart == Offset(leader == startsLater ? 0 : 1))
   }
 
+  @Test func aComparisonWaitsForASuspectThatRuns() throws {
+    var cluster = try Self.withASuspect()
+    try cluster.harness.unfence(3)
+    #expect(cluster.compare([1: [0: 2], 3: [0: 2]]) == -1)
+    #expect(cluster.compare([1: [0: 2], 2: [0: 5], 3: [0: 2]]) == 2)
+  }
+
   @Test func aSuspectThatMayHaveLostItsFirstSegmentsNeitherLeadsNorIsCut() throws {
     var (cluster, equal) = (try Self.withASuspect(), try Self.withASuspect())
     #expect(equal.compare([1: [0: 2], 2: [0: 2]], starts: [2: 1], inferred: [2]) == 1)

@@ -128,7 +128,7 @@ struct PartitionPlan {
     }
     self.settleEligible(leader)
     self.settleSuspects(leader)
-    if self.keepsEligible || leader == .none { self.settleDeparture() }
+    if self.keepsEligible || leader == .none { self.settleDeparture(leader) }
     if self.keepsEligible, leader == .none { self.settleRecovery() }
     self.checkInvariants(leader)
     if self.suspects != self.partition.suspectReplicas { change.suspectReplicas = self.suspects }
@@ -268,14 +268,17 @@ struct PartitionPlan {
   /// Whether an unregistered broker has to stay in the assignment, so that an election still finds its log.
   func awaitsDeparted(_ node: NodeID) -> Bool {
     guard self.mayKeepLog, self.comparesLogs else { return false }
-    if self.partition.isRecovered || (self.partition.formerMembers.contains(node) && !self.canCommit) { return true }
+    // Without the ELR, an offline partition keeps an ISR that meets the minimums.
+    let goesOn: Bool = self.partition.hasLeader && self.canCommit
+    if self.partition.isRecovered || (self.partition.formerMembers.contains(node) && !goesOn) { return true }
     return !self.addingReplicas.contains(node) && !self.holders.contains(where: self.mayLead)
   }
 
   /// If a former member goes and no holder is left, no comparison can show that a log is complete. Otherwise a comparison has to wait for
   /// an unregistered one, because the other holders may have crashed too.
-  private mutating func settleDeparture() {
-    guard let node = self.emptiedReplica, self.partition.formerMembers.contains(node), self.comparesLogs, !self.canCommit else { return }
+  private mutating func settleDeparture(_ leader: NodeID) {
+    guard let node = self.emptiedReplica, self.partition.formerMembers.contains(node), self.comparesLogs else { return }
+    if leader != .none, self.canCommit { return }
     if self.inSyncReplicas.isEmpty, self.eligible.isEmpty, !self.isRefill {
       (self.suspects, self.lastKnown) = ([], [])
     } else if self.mayKeepLog, self.assignedReplicas.contains(node), !self.eligible.contains(node) {

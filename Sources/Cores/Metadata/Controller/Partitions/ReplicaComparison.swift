@@ -24,12 +24,12 @@ struct ReplicaComparison {
     self.ends = plan.assignedReplicas.filter(plan.mayLead).compactMap { replica in current.first { $0.replica == replica } }
   }
 
-  /// The unconfirmed replica with the longest log. A majority must have responded, with every unconfirmed replica that runs, and none may
+  /// The unconfirmed replica with the longest log. A majority must have responded, with every former member that runs, and none may
   /// know of a commit that it lacks. One damaged disk does not mislead this if another former member is among them.
   var confirmed: NodeID? {
     let unconfirmed: [LogEnd] = self.ends.filter { self.partition.unconfirmedReplicas.contains($0.replica) }
     guard !self.partition.isRecovered, self.partition.isMajority(self.ends.map(\.replica)),
-      self.partition.unconfirmedReplicas.allSatisfy(self.isAccountedFor), let best = Self.best(unconfirmed),
+      (self.partition.unconfirmedReplicas + self.partition.suspectReplicas).allSatisfy(self.isAccountedFor), let best = Self.best(unconfirmed),
       !self.ends.contains(where: { self.knowsCommit($0, missingFrom: best) })
     else { return nil }
     return Self.fullest(like: best, among: unconfirmed.filter { $0.startOffset >= best.deletedEnd }).replica

@@ -29,6 +29,10 @@ struct CompactedSizeLimitTests {
     #expect(self.limit(rule, ages: [10, 50], committed: 20) == 100 && self.limit(rule, ages: [10, 50], committed: 21) == 280)
   }
 
+  @Test func theActiveSegmentIsDirtyToo() {
+    #expect(self.limit(self.elected(at: 0), lag: 0) == 160)
+  }
+
   @Test func theLimitWaitsForARoundThatCoversTheFormerLeadersRecords() {
     var rule = self.elected(at: 20)
     rule.noteRound(upTo: Offset(10), tombstoneByteCount: 7)

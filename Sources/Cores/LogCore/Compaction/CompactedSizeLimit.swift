@@ -37,7 +37,7 @@ public struct CompactedSizeLimit: Hashable, Sendable {
   ) -> Int64? {
     let start: Offset = CompactionRule.firstDirtyOffset(segments, compactedEnd: compactedEnd)
     let dirty: ArraySlice<SegmentSummary> = segments[(segments.lastIndex { $0.baseOffset <= start } ?? 0)...]
-    let isLate: Bool = dirty.dropLast().filter { $0.baseOffset < highWatermark }.contains {
+    let isLate: Bool = dirty.filter { $0.baseOffset < highWatermark && $0.byteCount > 0 }.contains {
       minLag <= .zero || $0.largestTimestamp > now || now.rawValue - $0.largestTimestamp.rawValue >= minLag.wholeMilliseconds
     }
     // If what this epoch has to keep is too much already, no round would help.

@@ -234,6 +234,27 @@ def test_offsets_that_a_power_loss_frees(cluster, is_reset):
     assert work(cluster, len(expected), seconds=20) == expected
 
 
+def test_a_deletion_that_the_next_leader_has_missed_erases_no_progress(cluster):
+    for name in ("__consumer_offsets", "__share_group_state"):
+        assert requests.create_topic(cluster.informed, [3], name=name)[0] is None
+    cluster.create_topic([1, 2], {"min.insync.replicas": 2})
+    reset(cluster)
+    assert work(cluster, len(OLD)) == OLD
+    cluster.stop(2)
+    cluster.stop(1)
+    cluster.restart(1)
+    assert cluster.wait_for_leader() == 1
+    requests.delete_records(cluster.nodes[1], len(OLD), timeout_ms=1_000)
+    assert work(cluster, 1, seconds=4) == []
+    cluster.stop(1)
+    cluster.restart(2)
+    assert cluster.wait_for_leader() == 2
+    cluster.restart(1)
+    cluster.wait_for_isr(1, 2)
+    cluster.write(["new:value"])
+    assert work(cluster, 1) == ["new:value"]
+
+
 def test_an_unclean_election_brings_back_an_older_tail(cluster):
     place_coordinators(cluster)
     later = [f"later-{number}:value" for number in range(8)]

@@ -88,6 +88,8 @@ struct ShareStateTests {
     #expect(try Self.start(in: Self.history([2: 10, 5: 60], lossEpoch: 5)) == 30, "an older tail is back")
     #expect(try Self.start(in: Self.history([2: 10, 3: 20, 5: 60], lossEpoch: 5)) == 20, "another branch")
     #expect(try Self.start(in: Self.history([3: 20, 5: 60], lossEpoch: 5)) == 10, "no common epoch")
+    #expect(try Self.start(in: Self.history([1: 0, 5: 10])) == 10, "the former leader had deleted the common epoch")
+    #expect(try Self.start(in: Self.history([1: 0, 5: 10], lossEpoch: 5)) == 0, "the same after a loss")
     #expect(try Self.start(in: Self.history([2: 10, 4: 30, 5: 50, 6: 80]), isReset: true) == 70, "a reset in a later epoch")
     let long = EpochHistory((5..<100).map { .init(LeaderEpoch(Int32($0)), at: Offset(Int64($0 + 40))) }, lossEpoch: LeaderEpoch(5))
     #expect(try Self.start(in: long) == 0, "the history does not reach back to the loss")

@@ -31,12 +31,14 @@ public struct EpochHistory: Equatable, Sendable {
     // A reset has no history. Nor has the progress under a leader that reported none.
     let earlier: [Start] = state.epochStarts.last?.epoch == state.leaderEpoch ? state.epochStarts : []
     let followsLoss: Bool = state.leaderEpoch < self.lossEpoch
+    let next: Offset? = self.starts.first { $0.epoch > state.leaderEpoch }?.offset
     if first.epoch > state.leaderEpoch, self.starts.count == Self.startsMax, followsLoss { return .zero }
     guard let oldest = earlier.first, first.epoch <= state.leaderEpoch else {
-      return followsLoss || !earlier.isEmpty ? self.starts.first { $0.epoch > state.leaderEpoch }?.offset : nil
+      return followsLoss || !earlier.isEmpty ? next : nil
     }
     guard let common = earlier.last(where: { own in self.starts.contains { $0.epoch == own.epoch } })?.epoch else {
-      return min(oldest.offset, first.offset)
+      // The former leader had deleted the epochs that this log has. It deletes only committed records, so they differ only after a loss.
+      return min(oldest.offset, followsLoss ? first.offset : next ?? first.offset)
     }
     return [earlier, self.starts].compactMap { starts in starts.first { $0.epoch > common }?.offset }.min()
   }

@@ -52,12 +52,12 @@ public struct ManifestRebuild: Sendable {
   /// - Parameter lastEpoch: of the segment's last batch.
   public mutating func add(_ upload: RemoteSegment, lastEpoch: LeaderEpoch) {
     var segment: RemoteSegment = upload
-    segment.endOffset = self.cuts[upload.id] ?? upload.endOffset
+    segment.cut(at: self.cuts[upload.id] ?? upload.endOffset)
     guard segment.baseOffset <= self.endOffset, segment.endOffset > self.endOffset, segment.endOffset <= self.log.end,
       self.cuts[upload.id] != nil || self.log.epochs.epoch(at: Offset(segment.endOffset.rawValue - 1)) == lastEpoch
     else { return self.unused.append(upload) }
     if let last = self.found.last, segment.baseOffset > max(last.baseOffset, self.base.startOffset) {
-      self.found[self.found.count - 1].endOffset = segment.baseOffset
+      self.found[self.found.count - 1].cut(at: segment.baseOffset)
     } else if let last = self.found.popLast() {
       self.unused.append(last)
     }

@@ -166,11 +166,7 @@ public struct RemoteManifest: Hashable, Sendable {
     let removed: [RemoteSegment] = self.recent.filter { $0.endOffset > offset }
     if !removed.isEmpty { self.producers = nil }
     self.recent.removeAll { $0.baseOffset >= offset }
-    if self.endOffset > offset, !self.recent.isEmpty {
-      self.recent[self.recent.count - 1].endOffset = offset
-      // The size of the rest is not known. One that is too high would delete what `retention.bytes` keeps.
-      self.recent[self.recent.count - 1].byteCount = 0
-    }
+    if self.endOffset > offset, !self.recent.isEmpty { self.recent[self.recent.count - 1].cut(at: offset) }
     self.epochs.truncate(toEnd: offset)
     self.advanceStart(to: self.startOffset)
     return removed

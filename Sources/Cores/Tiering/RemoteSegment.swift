@@ -49,6 +49,12 @@ public struct RemoteSegment: Hashable, Sendable {
   /// From when `retention.ms` counts.
   public var retentionTime: Timestamp { self.maxTimestamp.rawValue < 0 ? self.uploadTime : self.maxTimestamp }
 
+  /// The size of the rest is not known. One that is too high would delete what `retention.bytes` keeps.
+  mutating func cut(at offset: Offset) {
+    if offset < self.endOffset { self.byteCount = 0 }
+    self.endOffset = offset
+  }
+
   /// Nil unless it names a part.
   public static func baseOffset(objectName name: String) -> Offset? {
     UploadID(objectName: name) == nil ? nil : Int64(name.prefix { $0 != "-" }).map { Offset($0) }

@@ -16,9 +16,14 @@ import Tiering
     while var segment = rebuild.next() {
       let upload = uploads[Int(segment.id.nonce)]
       segment.endOffset = Offset(upload.offsets.upperBound)
+      segment.byteCount = Int64(upload.offsets.count)
       rebuild.add(segment, lastEpoch: LeaderEpoch(upload.lastEpoch))
     }
     if let result = rebuild.result { #expect(Set((result.recent + result.diverged).map(\.id)).count == uploads.count) }
+    for segment in rebuild.result?.recent ?? [] {
+      let whole = uploads[Int(segment.id.nonce)].offsets
+      #expect(segment.byteCount == (segment.endOffset.rawValue < whole.upperBound ? 0 : Int64(whole.count)), "a cut part does not count")
+    }
     return rebuild.result?.segments.map { $0.baseOffset.rawValue..<$0.endOffset.rawValue }
   }
 

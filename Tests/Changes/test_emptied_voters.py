@@ -104,7 +104,29 @@ def test_a_static_voter_without_its_list_does_not_count(start_three):
     use_bootstrap_servers(node)
     node.start()
     cluster.wait_until(lambda: any(f"voter {number} does not count" in each.log_text() for each in cluster.nodes.values()), "a warning")
-    assert cluster.apus("cluster", "features", "--upgrade", "kraft.version=1", check=False).returncode != 0
+    done = cluster.apus("cluster", "features", "--upgrade", "kraft.version=1", check=False)
+    assert done.returncode == 1 and "other controller.quorum.voters" in done.stdout + done.stderr
+
+
+def test_a_voter_without_its_list_remembers_that_it_has_forgotten_its_vote(start_three):
+    cluster = start_three(dynamic=False)
+    create_and_write(cluster, [1, 2, 3])
+    node = next(each for number, each in cluster.nodes.items() if number != cluster.controller())
+    assert node.stop() == 0
+    voters, state = node.settings["controller.quorum.voters"], node.data / METADATA / "quorum-state"
+    state.unlink()
+    use_bootstrap_servers(node)
+    node.start()
+    for each in cluster.nodes.values():
+        each.kill()
+    del node.settings["controller.quorum.bootstrap.servers"]
+    node.settings["controller.quorum.voters"] = voters
+    node.spawn()
+    cluster.wait_until(lambda: "isNewcomer" in state.read_text(), "a newcomer")
+    for each in cluster.nodes.values():
+        if each is not node:
+            each.spawn()
+    cluster.wait_until(lambda: "isNewcomer" not in state.read_text(), "the voter to join")
 
 
 def test_a_new_controller_with_bootstrap_servers_elects_no_outdated_static_voter(start_three):

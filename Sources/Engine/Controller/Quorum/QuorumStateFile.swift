@@ -38,11 +38,16 @@ struct QuorumStateFile: Sendable {
   }
 
   /// Returns whether this node becomes a newcomer. Throws if the voters must not change like that.
-  mutating func changeStaticVoters(to voters: [NodeID], _ config: RaftConfig, logDirectory: String) throws(MetadataLogError) -> Bool {
+  mutating func changeStaticVoters(
+    to voters: [NodeID], _ config: RaftConfig, logDirectory: String, hasLostRecords: Bool
+  ) throws(MetadataLogError) -> Bool {
     var stored: [NodeID]? = try self.readStaticVoters()
     if stored == nil { stored = try self.rosterVoters(in: logDirectory) }
     guard var former = stored else { return false }
     let node: NodeID = config.local.node
+    let isNewcomer: Bool = try self.read()?.isNewcomer ?? true
+    // Without its list, it cannot ask the others what it has missed. It has to do that as a newcomer when it gets the list back.
+    if !voters.contains(node), former != [node], hasLostRecords || isNewcomer { former.removeAll { $0 == node } }
     // A voter may get its list back.
     if voters.isEmpty && !former.contains(node) || config.isController && !voters.contains(node) { self.staticVoters = former }
     // A broker's own list can be empty or wrong.

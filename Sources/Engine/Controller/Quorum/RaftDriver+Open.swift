@@ -94,7 +94,9 @@ extension RaftDriver {
       if summary.endIndex > .zero {
         // Unless the log has made the quorum dynamic, a founder takes over a static one.
         let configured: [NodeID]? = isFounder && summary.versionHistory.latestIndex < .zero ? [config.local.node] : file.staticVoters
-        if let configured { isNewVoter = try file.changeStaticVoters(to: configured, config, logDirectory: store.path) }
+        if let configured {
+          isNewVoter = try file.changeStaticVoters(to: configured, config, logDirectory: store.path, hasLostRecords: hasLostRecords)
+        }
         // Without the file, it has forgotten its vote.
         if summary.voters.voters.count > 1, summary.voters.contains(config.local), try file.read() == nil { isNewVoter = true }
       }

@@ -68,7 +68,8 @@ extension RaftDriver {
       case .none: done(nil)
       case .notLeaderOrFollower: done(ApiError(.notController, "This node is no longer the active controller."))
       case .invalidUpdateVersion:
-        done(ApiError(.invalidUpdateVersion, "\(what) a voter does not support it or has not contacted the current leader."))
+        let causes: String = "a voter does not support it, has other controller.quorum.voters, or has not contacted the current leader."
+        done(ApiError(.invalidUpdateVersion, "\(what) \(causes)"))
       case .requestTimedOut:
         done(
           ApiError(.requestTimedOut, "\(what) a voter is not responding, another quorum change is pending, or the leader is new."))

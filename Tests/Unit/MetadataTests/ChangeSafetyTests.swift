@@ -379,8 +379,8 @@ struct ChangeSafetyTests {
   }
 
   /// Broker 1 is unconfirmed, 2 is a suspect, and 3 is down and in the ELR.
-  private static func withASuspect(_ mutant: ControllerMutant? = nil) throws -> Cluster {
-    var cluster = try Cluster(mutant, minInSync: 3)
+  private static func withASuspect(_ mutant: ControllerMutant? = nil, minInSync: Int = 3) throws -> Cluster {
+    var cluster = try Cluster(mutant, minInSync: minInSync)
     try cluster.fence(3, 2, 1)
     var registration = MachineHarness.registration(1, incarnation: 2)
     registration.syncedEpoch = cluster.harness.image.broker(NodeID(1))!.epoch
@@ -404,7 +404,7 @@ struct ChangeSafetyTests {
   }
 
   @Test func aComparisonWaitsForASuspectThatRuns() throws {
-    var cluster = try Self.withASuspect()
+    var cluster = try Self.withASuspect(minInSync: 2)
     try cluster.harness.unfence(3)
     #expect(cluster.compare([1: [0: 2], 3: [0: 2]]) == -1)
     #expect(cluster.compare([1: [0: 2], 2: [0: 5], 3: [0: 2]]) == 2)

@@ -19,6 +19,7 @@ struct ChangeSafetyTests {
     .dropsLapsedTarget: ReassignmentSafetyTests.keepsATargetThatHasLeftTheISR,
     .recoveryRanksByEpoch: RecoveredMetadataTests.electsTheCommittedBranch,
     .forgetsHoldersBeforeMinimum: MinimumChangeTests.keepsHoldersUntilTheMinimumIsStored,
+    .offlineIsrForgetsHolders: Self.anOfflineIsrKeepsAMemberWithoutItsLog,
   ]
 
   @Test(arguments: ControllerMutant.allCases.filter { Self.promises[$0] != nil }) func promiseHolds(mutant: ControllerMutant) throws {
@@ -82,6 +83,16 @@ struct ChangeSafetyTests {
     try cluster.fence(3, 2)
     try? cluster.setEligible(false)
     return cluster.partition.eligibleLeaderReplicas == nodes(2) && cluster.harness.machine.keepsEligible
+  }
+
+  private static func anOfflineIsrKeepsAMemberWithoutItsLog(_ mutant: ControllerMutant?) throws -> Bool {
+    var cluster = try Cluster(mutant)
+    try cluster.fence(3, 2, 1)
+    try cluster.setEligible(false)
+    let epoch = try #require(cluster.harness.image.broker(NodeID(2))).epoch
+    try cluster.harness.run(AssignReplicasToDirectories(nodeID: NodeID(2), epoch: epoch, [.init(cluster.id, .lostDirectory)]))
+    try cluster.restart(1, 3)
+    return cluster.compare([1: [0: 5], 3: [0: 5]]) == -1 && cluster.partition.inSyncReplicas == nodes(2)
   }
 
   private static func electsNoUnsettledLog(_ mutant: ControllerMutant?) throws -> Bool {

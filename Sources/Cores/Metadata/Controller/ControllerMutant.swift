@@ -64,6 +64,7 @@ public enum ControllerMutant: String, Sendable, Hashable, CaseIterable {
   case dropsLapsedTarget
   case recoveryRanksByEpoch
   case forgetsHoldersBeforeMinimum
+  case offlineIsrForgetsHolders
 }
 
 /// Whether this build makes the mistake.

@@ -353,9 +353,12 @@ struct PartitionPlan {
       change.reason = .uncleanElection
       return chosen
     }
-    // Without an ELR the last of the ISR stays in it: only it has everything.
-    if !self.keepsEligible && self.inSyncReplicas.isEmpty {
-      self.inSyncReplicas = self.partition.inSyncReplicas.filter { self.assignedReplicas.contains($0) && $0 != self.emptiedReplica }
+    // Without the ELR, only the last ISR remembers the holders. One leaves it with its disk, or as a suspect unless it is the last.
+    if !self.keepsEligible, !self.partition.inSyncReplicas.isEmpty {
+      let former: [NodeID] = self.partition.inSyncReplicas.filter { self.assignedReplicas.contains($0) && $0 != self.emptiedReplica }
+      let holders: [NodeID] = former.filter { $0 != self.uncleanReplica }
+      if self.isMutated(.offlineIsrForgetsHolders), !self.inSyncReplicas.isEmpty { return .none }
+      self.inSyncReplicas = holders.isEmpty ? former : holders
     }
     return .none
   }

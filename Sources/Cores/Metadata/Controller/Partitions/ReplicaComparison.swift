@@ -29,8 +29,8 @@ struct ReplicaComparison {
   var confirmed: NodeID? {
     let unconfirmed: [LogEnd] = self.ends.filter { self.partition.unconfirmedReplicas.contains($0.replica) }
     guard !self.partition.isRecovered, self.partition.isMajority(self.ends.map(\.replica)),
-      (self.partition.unconfirmedReplicas + self.partition.suspectReplicas).allSatisfy(self.isAccountedFor), let best = Self.best(unconfirmed),
-      !self.ends.contains(where: { self.knowsCommit($0, missingFrom: best) })
+      (self.partition.unconfirmedReplicas + self.partition.suspectReplicas).allSatisfy(self.isAccountedFor),
+      let best = Self.best(unconfirmed), !self.ends.contains(where: { self.knowsCommit($0, missingFrom: best) })
     else { return nil }
     return Self.fullest(like: best, among: unconfirmed.filter { $0.startOffset >= best.deletedEnd }).replica
   }

@@ -159,16 +159,18 @@ def test_a_record_that_is_dated_ahead_does_not_let_old_values_displace_a_key(bro
     assert len(cluster.log_bytes(1)) > 60_000
 
 
-def test_values_in_a_segment_that_a_wrong_clock_keeps_from_rolling_displace_nothing(brokers):
+@pytest.mark.parametrize("lag", [0, 1_500])
+def test_values_in_a_segment_that_a_wrong_clock_keeps_from_rolling_displace_nothing(brokers, lag):
     cluster = brokers(2)
     configs = {"cleanup.policy": "compact,delete", "retention.ms": -1, "retention.bytes": 60_000, "segment.ms": 500}
-    cluster.create_topic([1, 2], configs | {"min.cleanable.dirty.ratio": 0}, records=["only:value"])
-    cluster.write(["churn:first"], timestamp=int(time.time() * 1_000) + HOUR_MS // 2)
+    cluster.create_topic([1, 2], configs | {"min.cleanable.dirty.ratio": 0, "min.compaction.lag.ms": lag}, records=["only:value"])
+    due = time.time() + 10
+    cluster.write(["churn:first"], timestamp=int(due * 1_000))
     cluster.wait_for(lambda: "log compacted" in cluster.nodes[1].log_text(), "a round")
     for _ in range(40):
         cluster.write(["churn:" + "x" * 2_000])
-    assert not happens_within(3, lambda: described(cluster)["startOffset"] > 0)
-    assert len(cluster.log_bytes(1)) > 60_000
+    assert not happens_within(max(due - time.time(), 0) + 3, lambda: described(cluster)["startOffset"] > 0)
+    assert "only:value" in cluster.records()
 
 
 def test_a_formerly_tiered_log_on_a_broker_without_a_store_has_the_same_limit(brokers, tmp_path):

@@ -23,14 +23,20 @@ struct CompactedSizeLimitTests {
 
   @Test func dirtySegmentsCountOnlyWhileTheLagKeepsThemAll() {
     let rule = self.elected(at: 0)
-    #expect(self.limit(rule) == 100 && self.limit(rule, ages: [49, 0]) == 100)
+    #expect(self.limit(rule) == 160 && self.limit(rule, ages: [49, 0]) == 160, "the first one never counts")
     for ages: [Int64] in [[50, 0], [10, 50], [-1, 0], [10, -900]] { #expect(self.limit(rule, ages: ages) == 280) }
     #expect(self.limit(rule, ages: [0, 0], lag: 0) == 280)
-    #expect(self.limit(rule, ages: [10, 50], committed: 20) == 100 && self.limit(rule, ages: [10, 50], committed: 21) == 280)
+    #expect(self.limit(rule, ages: [10, 50], committed: 20) == 160 && self.limit(rule, ages: [10, 50], committed: 21) == 280)
   }
 
-  @Test func theActiveSegmentIsDirtyToo() {
-    #expect(self.limit(self.elected(at: 0), lag: 0) == 160)
+  @Test(arguments: [(0, 1_000, 220), (50, 1_000, 100), (50, 900, 220)] as [(Int64, Int64, Int64)])
+  func beforeTheFirstRoundOnlyTheLagMakesSegmentsCount(lag: Int64, writeTime: Int64, expected: Int64) {
+    var segments = [0, 10].map { SegmentSummary(baseOffset: Offset($0), byteCount: 60, largestTimestamp: Timestamp(1_000)) }
+    segments[1].writeTime = Timestamp(writeTime)
+    let limit = self.elected(at: 0).sizeLimit(
+      configured: 100, segments: segments, compactedEnd: .zero, highWatermark: Offset(20), minLag: .milliseconds(lag),
+      now: Timestamp(1_000))
+    #expect(limit == expected)
   }
 
   @Test func theLimitWaitsForARoundThatCoversTheFormerLeadersRecords() {
@@ -38,7 +44,7 @@ struct CompactedSizeLimitTests {
     rule.noteRound(upTo: Offset(10), tombstoneByteCount: 7)
     #expect(rule.awaitsRound && self.limit(rule, ages: [0, 0]) == nil)
     rule.noteRound(upTo: Offset(20), tombstoneByteCount: 30)
-    #expect(!rule.awaitsRound && self.limit(rule) == 130)
+    #expect(!rule.awaitsRound && self.limit(rule) == 190)
     #expect(self.limit(rule, of: .max) == .max)
     rule.note(epochStartOffset: Offset(70), logStartOffset: .zero)
     #expect(rule.awaitsRound)
@@ -48,6 +54,6 @@ struct CompactedSizeLimitTests {
     var rule = self.elected(at: 20)
     #expect(self.limit(rule, ages: [0, 0, 0]) == 100 && self.limit(rule, ages: [50, 0, 0]) == nil)
     rule.note(epochStartOffset: Offset(20), logStartOffset: Offset(20))
-    #expect(self.limit(rule) == 100)
+    #expect(self.limit(rule) == 160)
   }
 }

@@ -68,7 +68,9 @@ import Testing
     self.check(try self.create(Self.tiered + Self.source), has: "ok")
     self.check(try self.alter("retention.ms=5"), has: "ok")
     self.check(try self.alter("remote.restore.source"), has: "ok")
-    self.check(try self.alter(Self.source), has: "only when the topic is created")
+    let configs = self.harness.image.configs(of: .topic("t"))
+    #expect(configs["remote.restore.source"] != nil && configs["remote.restore.partitions"] == "0")
+    self.check(try self.alter(Self.source.replacing("old", with: "other")), has: "only when the topic is created")
   }
 
   @Test mutating func theClusterMustAllowIt() throws {

@@ -160,7 +160,7 @@ private func decideResources<Changes>(
       if counts[resource]! > 1 { throw ApiError(.invalidRequest, "A resource may appear only once in a request.") }
       try validateName(of: resource)
       let current = state.image.configs(of: resource)
-      let proposed = keepingUsedSchemaIDs(try propose(resource, changes, current), current)
+      let proposed = keepingRestoreSource(keepingUsedSchemaIDs(try propose(resource, changes, current), current), current)
       try validate(proposed, current, of: resource, state)
       try validateExists(resource, state.image)
       try state.checkKafkaAccepts(proposed, of: resource)
@@ -199,6 +199,17 @@ private func keepingUsedSchemaIDs(_ proposed: ConfigValues, _ current: ConfigVal
   guard let old = id(in: current), let new = id(in: proposed), new < old else { return proposed }
   var kept: ConfigValues = proposed
   kept[name] = current[name]
+  return kept
+}
+
+/// A tiered topic goes on reading its source's objects, and an empty replica has to look for them before it leads. So deleting the source
+/// only means that no further partition starts from it.
+private func keepingRestoreSource(_ proposed: ConfigValues, _ current: ConfigValues) -> ConfigValues {
+  let name: String = Keys.topic.remoteRestoreSource.name
+  guard let source = current[name], proposed[name] == nil, TopicConfig.usesTieredStorage(proposed) else { return proposed }
+  var kept: ConfigValues = proposed
+  kept[name] = source
+  kept[Keys.topic.remoteRestorePartitions.name] = "0"
   return kept
 }
 

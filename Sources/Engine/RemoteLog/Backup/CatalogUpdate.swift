@@ -96,13 +96,12 @@ struct CatalogUpdate {
   private func merged(_ stored: RemoteCatalogObject) -> RemoteCatalogObject {
     var next: RemoteCatalogObject = self.listingMembers(in: self.draft.catalog, after: stored, isCurrent: true)
     let (existing, tiered): (Set<KafkaUUID>, Set<KafkaUUID>) = (Set(next.topics.map { $0.topicId }), stored.topicsWithObjects)
-    next.keepRestoreSources(of: stored)
     // A claim can be made on the wrong cluster, so the topics that were deleted before it stay until they are discarded.
     let own: KafkaUUID = self.draft.member.incarnationID
     let isClaim: Bool = stored.disputeId != .zero || self.draft.claim == own && !stored.members.contains { $0.incarnationId == own }
     let deleted: Set<KafkaUUID> = Set(isClaim ? [] : self.draft.deletedTopics)
       .subtracting(stored.topics.filter { $0.isLost }.map { $0.topicId })
-      .union(Set(self.draft.discardedTopics).subtracting(next.restoreSources))
+      .union(self.draft.discardedTopics).subtracting(next.restoreSources)
     for index in next.topics.indices where tiered.contains(next.topics[index].topicId) { next.topics[index].hasObjects = true }
     next.deletedTopics = stored.deletedTopics.filter { !existing.contains($0.topicId) }
     for var topic in stored.topics where topic.hasObjects && !existing.contains(topic.topicId) {
@@ -138,27 +137,13 @@ extension RemoteCatalogObject {
   fileprivate var restoreSources: Set<KafkaUUID> {
     var (sources, readers): (Set<KafkaUUID>, [Topic]) = ([], self.topics.filter { !$0.isLost })
     while !readers.isEmpty {
-      let configs: [Config] = readers.flatMap { $0.configs }.filter { $0.name == Self.sourceKey }
+      let configs: [Config] = readers.flatMap { $0.configs }.filter { $0.name == "remote.restore.source" }
       let found: Set<KafkaUUID> = Set(configs.compactMap { try? RemoteFormat.parse(source: $0.value).topic }).subtracting(sources)
       sources.formUnion(found)
       readers = self.topics.filter { found.contains($0.topicId) }
     }
     return sources
   }
-
-  /// A tiered topic goes on reading its source's objects after that config is deleted.
-  fileprivate mutating func keepRestoreSources(of stored: RemoteCatalogObject) {
-    var sources: [KafkaUUID: Config] = [:]
-    for topic in stored.topics { sources[topic.topicId] = topic.configs.first { $0.name == Self.sourceKey } }
-    for (index, topic) in self.topics.enumerated() {
-      guard let source = sources[topic.topicId], !topic.configs.contains(where: { $0.name == Self.sourceKey }),
-        topic.configs.contains(where: { $0.name == "remote.storage.enable" && $0.value.lowercased().contains("true") })
-      else { continue }
-      self.topics[index].configs.append(source)
-    }
-  }
-
-  private static var sourceKey: String { "remote.restore.source" }
 
   /// For a catalog that is written anew: lists the topics of these keys that it lacks.
   mutating func addTopics(of keys: [String]) {

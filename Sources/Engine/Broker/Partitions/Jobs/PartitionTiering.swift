@@ -124,7 +124,9 @@ struct PartitionTiering: Sendable {
     if MirrorTruncation(self.partition).offset(&state) == nil, state.role == .leader || !state.log.isDownloading {
       guard state.log.config.uploads != nil, state.role == .follower else { return false }
       // A compacted log is downloaded, and then replicated. Until `apus cluster restore` has seen its end, any replica can lack a part.
-      let isRestored: Bool = state.log.config.restoreSource(of: self.partition.key.partition) != nil
+      // A tiered one may have been restored before `remote.restore.partitions` was lowered.
+      let isRestored: Bool =
+        state.log.config.tiering?.restoreSource != nil || state.log.config.restoreSource(of: self.partition.key.partition) != nil
       let isResync: Bool = state.settings.mirroring?.truncationEpochs[self.partition.key.partition] == unclean
       // Retention may have emptied a log that has led in this epoch before.
       let hasLed: Bool = Partition.lastEpoch(state.log) >= unclean || end == state.log.logStartOffset && !registration.isRecovering

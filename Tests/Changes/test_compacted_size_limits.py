@@ -173,6 +173,22 @@ def test_values_in_a_segment_that_a_wrong_clock_keeps_from_rolling_displace_noth
     assert "only:value" in cluster.records()
 
 
+def test_the_first_dirty_segment_of_a_new_leader_displaces_nothing(brokers):
+    cluster = brokers(2)
+    configs = {"cleanup.policy": "compact,delete", "retention.ms": -1, "retention.bytes": 60_000, "segment.ms": 300}
+    cluster.create_topic([1, 2], configs | {"min.cleanable.dirty.ratio": 0, "min.compaction.lag.ms": 2_000}, records=["only:value"])
+    cluster.stop(1)
+    assert cluster.wait_for_leader() == 2
+    time.sleep(0.5)
+    cluster.write(["churn:first"])
+    cluster.alter("segment.ms", HOUR_MS)
+    cluster.wait_for(lambda: "log compacted" in cluster.nodes[2].log_text(), "a round")
+    for _ in range(32):
+        cluster.write(["churn:" + "x" * 2_000])
+    assert not happens_within(3, lambda: described(cluster)["startOffset"] > 0)
+    assert "only:value" in cluster.records()
+
+
 def test_a_formerly_tiered_log_on_a_broker_without_a_store_has_the_same_limit(brokers, tmp_path):
     cluster = brokers(2, store_settings(tmp_path / "store"))
     cluster.stop(1)

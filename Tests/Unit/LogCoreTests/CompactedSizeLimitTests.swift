@@ -53,6 +53,7 @@ struct CompactedSizeLimitTests {
   @Test func theWaitEndsIfNoRoundWouldHelp() {
     var rule = self.elected(at: 20)
     #expect(self.limit(rule, ages: [0, 0, 0]) == 100 && self.limit(rule, ages: [50, 0, 0]) == nil)
+    #expect(self.limit(self.elected(at: 10), ages: [0, 0]) == nil, "the first dirty segment does not count")
     rule.note(epochStartOffset: Offset(20), logStartOffset: Offset(20))
     #expect(self.limit(rule) == 160)
   }

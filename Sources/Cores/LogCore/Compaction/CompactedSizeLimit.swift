@@ -40,13 +40,13 @@ public struct CompactedSizeLimit: Hashable, Sendable {
     let isLate: Bool = dirty.filter { $0.baseOffset < highWatermark && $0.byteCount > 0 }.contains {
       minLag <= .zero || $0.largestTimestamp > now || now.rawValue - $0.withLocalAge.largestTimestamp.rawValue >= minLag.wholeMilliseconds
     }
+    // The first dirty segment can begin long before the lag, so it displaces no compacted one.
+    let counted: ArraySlice<SegmentSummary> = isLate ? [] : dirty.dropFirst(dirty.startIndex > 0 ? 1 : 0)
     // If what this epoch has to keep is too much already, no round would help.
     let own: [SegmentSummary] =
-      zip(dirty, dirty.dropFirst()).filter { $0.baseOffset >= self.end && $1.baseOffset <= highWatermark }.map(\.0)
-    if self.awaitsRound { return !isLate && Self.byteCount(own) > limit ? limit : nil }
-    // The first dirty segment can begin long before the lag, so it displaces no compacted one.
-    let exempt: ArraySlice<SegmentSummary> = isLate ? dirty : dirty.prefix(dirty.startIndex > 0 ? 1 : 0)
-    return limit + min(self.tombstoneByteCount + Self.byteCount(exempt), Int64.max - limit)
+      zip(counted, counted.dropFirst()).filter { $0.baseOffset >= self.end && $1.baseOffset <= highWatermark }.map(\.0)
+    if self.awaitsRound { return Self.byteCount(own) > limit ? limit : nil }
+    return limit + min(self.tombstoneByteCount + Self.byteCount(dirty) - Self.byteCount(counted), Int64.max - limit)
   }
 
   private static func byteCount(_ segments: some Sequence<SegmentSummary>) -> Int64 { segments.reduce(0) { $0 + $1.byteCount } }

@@ -49,7 +49,9 @@ struct Resumption: Sendable {
     }
     guard log.config.backup != nil || log.isPartial, !stored.isEmpty else {
       // After an unclean election, running producers are far ahead of the sequences that the store has.
-      let producers: ProducerTable? = log.isCopy || log.restoreSource != nil ? stored.producers : nil
+      let isRestored: Bool =
+        log.restoreSource != nil || log.config.tiering?.restoreSource != nil && log.config.restoredPartitionCount == 0
+      let producers: ProducerTable? = log.isCopy || isRestored ? stored.producers : nil
       return .request(.resume(stored.summary, producers, self.epoch))
     }
     // Records that the log gives up may have replaced earlier values of their keys. And the backup may lack tombstones that it needs.

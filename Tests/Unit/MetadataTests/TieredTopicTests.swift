@@ -73,6 +73,12 @@ import Testing
     self.check(try self.alter(Self.source.replacing("old", with: "other")), has: "only when the topic is created")
   }
 
+  @Test mutating func replacingAllConfigsKeepsTheSourceOfADownload() throws {
+    self.check(try self.create("cleanup.policy=compact " + Self.source), has: "ok")
+    #expect(try self.harness.run(AlterConfigs([.init(.topic("t"), self.configs("cleanup.policy=compact"))]))[0].error == nil)
+    #expect(self.harness.image.configs(of: .topic("t"))["remote.restore.source"] != nil)
+  }
+
   @Test mutating func theClusterMustAllowIt() throws {
     self.check(try self.create(Self.tiered + "cleanup.policy=delete", name: "__consumer_offsets"), has: "internal topic")
     self.harness.machine.settings.allowsTiering = false

@@ -121,8 +121,9 @@ public struct AlterConfigs: RetriableRequest {
       (resource, configs, current) throws(ApiError) in
       var values: ConfigValues = try Resource(resource, configs).values()
       // A client that replaces all configs does not know these, and the restored records depend on them.
+      let isDownloading: Bool = !TopicConfig.usesTieredStorage(current) && current[Keys.topic.remoteRestorePartitions.name] != "0"
       for name in [Keys.topic.remoteRestoreSource.name, Keys.topic.remoteRestorePartitions.name] where values[name] == nil {
-        if resource.kind == .topic, TopicConfig.usesTieredStorage(values) { values[name] = current[name] }
+        if resource.kind == .topic, isDownloading || TopicConfig.usesTieredStorage(values) { values[name] = current[name] }
       }
       return values
     }

@@ -131,3 +131,24 @@ def test_a_new_controller_does_not_know_the_minimum_of_a_broker_that_is_down(bro
     cluster.lose_power(1)
     cluster.restart(1)
     cluster.expect_records(OLD + NEW)
+
+
+def test_a_target_is_unregistered_after_the_last_original_holder(brokers):
+    cluster = brokers(5, {"broker.session.timeout.ms": 4_000})
+    cluster.create_topic([1, 2], WITHOUT_SYNCS)
+    cluster.stop(4)
+    cluster.reassign(1, 2, 3, 4)
+    cluster.wait_for_isr(1, 2, 3)
+    cluster.wait_for_syncs(1, 2, 3)
+    cluster.stop(2)
+    cluster.write(NEW)
+    cluster.kill(3)
+    cluster.lose_power(1)
+    for number in (3, 1):
+        cluster.restart(number)
+        cluster.stop(number)
+    for number in (1, 3):
+        cluster.apus("cluster", "unregister", number)
+    cluster.restart(1, 2, 3)
+    cluster.apus("cluster", "elect", "--unclean", "--all")
+    cluster.expect_records(OLD + NEW)

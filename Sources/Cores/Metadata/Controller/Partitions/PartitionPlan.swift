@@ -271,7 +271,8 @@ struct PartitionPlan {
     // Without the ELR, an offline partition keeps an ISR that meets the minimums.
     let goesOn: Bool = self.partition.hasLeader && self.canCommit
     if self.partition.isRecovered || (self.partition.formerMembers.contains(node) && !goesOn) { return true }
-    return !self.addingReplicas.contains(node) && !self.holders.contains(where: self.mayLead)
+    let isUnfinished: Bool = self.addingReplicas.contains(node) && !self.partition.joinedTargets.contains(node)
+    return !isUnfinished && !self.holders.contains(where: self.mayLead)
   }
 
   /// If a former member goes and no holder is left, no comparison can show that a log is complete. Otherwise a comparison has to wait for

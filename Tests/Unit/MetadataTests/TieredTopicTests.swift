@@ -79,6 +79,20 @@ import Testing
     #expect(self.harness.image.configs(of: .topic("t"))["remote.restore.source"] != nil)
   }
 
+  @Test(arguments: ["cleanup.policy=delete", "remote.log.delete.on.disable=true"])
+  mutating func noChangeEndsADownloadByAccident(change: String) throws {
+    self.check(try self.create("cleanup.policy=compact " + Self.source), has: "ok")
+    self.check(try self.alter(change), has: "still being restored")
+    self.check(try self.alter("remote.restore.partitions=0"), has: "ok")
+    self.check(try self.alter(change), has: "ok")
+  }
+
+  @Test mutating func recordsThatAreDeletedWithTheRemoteLogAreNotRestoredLater() throws {
+    self.check(try self.create(Self.tiered + Self.source), has: "ok")
+    self.check(try self.alter("remote.storage.enable=false remote.log.delete.on.disable=true"), has: "ok")
+    #expect(self.harness.image.configs(of: .topic("t"))["remote.restore.partitions"] == "0")
+  }
+
   @Test mutating func theClusterMustAllowIt() throws {
     self.check(try self.create(Self.tiered + "cleanup.policy=delete", name: "__consumer_offsets"), has: "internal topic")
     self.harness.machine.settings.allowsTiering = false

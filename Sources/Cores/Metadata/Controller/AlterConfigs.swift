@@ -119,13 +119,7 @@ public struct AlterConfigs: RetriableRequest {
   ) throws(ApiError) -> Decision<[AlterConfigsResult]> {
     try decideResources(self.resources.map { ($0.resource, $0.configs) }, state, applied: Set(applied), validateOnly: self.validateOnly) {
       (resource, configs, current) throws(ApiError) in
-      var values: ConfigValues = try Resource(resource, configs).values()
-      // A client that replaces all configs does not know these, and the restored records depend on them.
-      let isDownloading: Bool = !TopicConfig.usesTieredStorage(current) && current[Keys.topic.remoteRestorePartitions.name] != "0"
-      for name in [Keys.topic.remoteRestoreSource.name, Keys.topic.remoteRestorePartitions.name] where values[name] == nil {
-        if resource.kind == .topic, isDownloading || TopicConfig.usesTieredStorage(values) { values[name] = current[name] }
-      }
-      return values
+      RestoredTopicConfigs(current: current).adding(to: try Resource(resource, configs).values())
     }
   }
 }
@@ -161,7 +155,8 @@ private func decideResources<Changes>(
       if counts[resource]! > 1 { throw ApiError(.invalidRequest, "A resource may appear only once in a request.") }
       try validateName(of: resource)
       let current = state.image.configs(of: resource)
-      let proposed = keepingRestoreSource(keepingUsedSchemaIDs(try propose(resource, changes, current), current), current)
+      let asked: ConfigValues = keepingUsedSchemaIDs(try propose(resource, changes, current), current)
+      let proposed: ConfigValues = try RestoredTopicConfigs(current: current).settle(asked)
       try validate(proposed, current, of: resource, state)
       try validateExists(resource, state.image)
       try state.checkKafkaAccepts(proposed, of: resource)
@@ -200,17 +195,6 @@ private func keepingUsedSchemaIDs(_ proposed: ConfigValues, _ current: ConfigVal
   guard let old = id(in: current), let new = id(in: proposed), new < old else { return proposed }
   var kept: ConfigValues = proposed
   kept[name] = current[name]
-  return kept
-}
-
-/// A tiered topic goes on reading its source's objects, and an empty replica has to look for them before it leads. So deleting the source
-/// only means that no further partition starts from it.
-private func keepingRestoreSource(_ proposed: ConfigValues, _ current: ConfigValues) -> ConfigValues {
-  let name: String = Keys.topic.remoteRestoreSource.name
-  guard let source = current[name], proposed[name] == nil, TopicConfig.usesTieredStorage(proposed) else { return proposed }
-  var kept: ConfigValues = proposed
-  kept[name] = source
-  kept[Keys.topic.remoteRestorePartitions.name] = "0"
   return kept
 }
 

@@ -1,5 +1,6 @@
 """Segment files that one replica has lost stay on the others."""
 
+import re
 import time
 
 import pytest
@@ -256,6 +257,8 @@ def with_compacted_segments(brokers, replicas):
         cluster.write([record])
     cluster.close_segment()
     cluster.wait_for(lambda: b"replaced" not in cluster.log_bytes(1), "compaction")
+    # A gap beyond the end of the last finished round is corruption.
+    cluster.wait_for(lambda: re.search(rf"log compacted.* end=[3-9] .*partition={TOPIC}", cluster.nodes[1].log_text()), "the round's end")
     return cluster, records
 
 
